@@ -14,6 +14,6 @@ fn main() -> io::Result<()> {
     let pages = fs::read_dir(PAGES)?.map(|entry| fs::read_to_string(entry?.path()));
     let mut pages = pages.collect::<io::Result<Vec<String>>>()?;
     pages.sort();
-    let directory = env::var_os("OUT_DIR").expect("cargo sets it");
+    let directory = env::var_os("OUT_DIR").expect("OUT_DIR is set by cargo");
     fs::write(Path::new(&directory).join("errors.txt"), pages.join("\0"))
 }

@@ -222,7 +222,7 @@ mod tests {
         for committed in [30, 50] {
             let mut cluster = cluster();
             let in_time = cluster.run(15, committed * 10, committed);
-            assert_eq!(in_time, committed, "nobody waits in vain");
+            assert_eq!(in_time, committed, "no commit is wasted on a timed-out request");
         }
     }
 
@@ -248,9 +248,9 @@ mod tests {
             now += Duration::from_millis(20);
             if waiting.len() == 45 {
                 let given_up: Option<ArrivalPermit> = waiting.pop_front();
-                given_up.expect("one of them").committed(now);
+                given_up.expect("a waiting permit").committed(now);
             }
-            waiting.push_back(arrivals.try_acquire(ArrivalPriority::New, now).expect("there is room"));
+            waiting.push_back(arrivals.try_acquire(ArrivalPriority::New, now).expect("a free permit"));
         }
     }
 

@@ -62,7 +62,7 @@ mod tests {
         let permit = limiter.try_acquire();
         assert!(permit.is_some());
         assert!(limiter.try_acquire().is_none());
-        assert!(limiter.try_acquire_emergency().is_some(), "help is called all the same");
+        assert!(limiter.try_acquire_emergency().is_some(), "emergency calls use the reserve");
         drop(permit);
         assert_eq!(limiter.in_use(), 0);
         assert!(limiter.try_acquire().is_some());

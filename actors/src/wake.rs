@@ -206,11 +206,11 @@ mod tests {
         hub.wake(vec![wake(1)]);
         for reader in &readers {
             assert_eq!(reader.take(), BTreeSet::from([wake(1)]));
-            assert!(reader.take().is_empty(), "it has them");
+            assert!(reader.take().is_empty(), "the queue was drained");
         }
         hub.wake((0..).take(WAITING_MAX + 1).map(wake).collect());
         for reader in &readers {
-            assert!(reader.take().contains(&Wake::All), "they look at all");
+            assert!(reader.take().contains(&Wake::All), "overflow becomes Wake::All");
         }
     }
 }

@@ -494,7 +494,7 @@ mod tests {
 
     #[test]
     fn statuses_become_exit_codes() {
-        let endpoint = Endpoint::parse("http://127.0.0.1:1").expect("a fine URL");
+        let endpoint = Endpoint::parse("http://127.0.0.1:1").expect("valid URL");
         for (status, exit) in [
             (400, Exit::Refused),
             (401, Exit::Refused),

@@ -244,7 +244,7 @@ mod tests {
 
     #[test]
     fn a_token_file_holds_one_word() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let path = folder.path().join("token");
         std::fs::write(&path, "abc123\n").expect("written");
         assert_eq!(read_token(&path), Ok(Token("abc123".to_owned())));

@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn missing_file_is_looked_for_and_not_corrected() {
-        let missing = std::fs::read("no/such/file").expect_err("it is not there");
+        let missing = std::fs::read("no/such/file").expect_err("the file is missing");
         let what = format!("cannot read the file: {}", describe_read_error(&missing));
         let place = "site.toml".to_owned();
         let next = |failure: Failure| failure.problem().next.expect("advice");

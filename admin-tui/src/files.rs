@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn the_node_of_this_machine_says_where_its_files_are() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let (token, ca) = (folder.path().join(TOKEN), folder.path().join(CA));
         let url = node(&token, &ca);
         let found = CredentialFiles::with_defaults(CredentialFiles::default(), std::slice::from_ref(&url));
@@ -374,7 +374,7 @@ mod tests {
     /// A busy node responds late; without its files the command would have no token.
     #[test]
     fn a_slow_node_is_waited_for() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let token = folder.path().join(TOKEN);
         let url = slow_node(&token, &folder.path().join(CA), 2 * limits::CONNECT_TIMEOUT);
         let found = CredentialFiles::with_defaults(CredentialFiles::default(), &[url]);
@@ -383,7 +383,7 @@ mod tests {
 
     #[test]
     fn files_named_by_the_command_line_win_and_others_are_not_read() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let secret = folder.path().join("id_rsa");
         let link = folder.path().join(TOKEN);
         std::os::unix::fs::symlink(&secret, &link).expect("linked");
@@ -397,9 +397,9 @@ mod tests {
 
     #[test]
     fn files_of_a_dead_node_are_found_by_its_node_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let data = folder.path().join("data");
-        std::fs::create_dir(&data).expect("made");
+        std::fs::create_dir(&data).expect("created");
         std::fs::write(data.join(TOKEN), "s3cret").expect("written");
         let node_file = folder.path().join("node.toml");
         let text = "[node]\nid = 1\ndata = \"data\"\n[listen]\napi = 8080\n";
@@ -415,33 +415,33 @@ mod tests {
 
     #[test]
     fn nodes_are_remembered_for_the_cluster_that_has_them() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let token = folder.path().join(TOKEN);
-        let node = |url: &str| Endpoint::parse(url).expect("a fine URL");
+        let node = |url: &str| Endpoint::parse(url).expect("a valid URL");
         let first = [node("http://127.0.0.1:1")];
         assert!(cached_nodes(&token, &first).is_none());
         let urls = ["http://127.0.0.1:1", "http://127.0.0.2:1"];
         cache_nodes(&token, &urls.map(str::to_owned));
-        let known = cached_nodes(&token, &first).expect("it is among them");
+        let known = cached_nodes(&token, &first).expect("a cache hit");
         assert_eq!(known.nodes, urls.map(node));
         assert!(known.age < Duration::from_secs(60), "{known:?}");
         let other = [node("http://127.0.0.9:1")];
         assert!(cached_nodes(&token, &other).is_none());
-        let mut files = std::fs::read_dir(folder.path()).expect("there").flatten();
+        let mut files = std::fs::read_dir(folder.path()).expect("a readable directory").flatten();
         let only = files.next().expect("written");
-        let mode = only.metadata().expect("there").permissions().mode();
+        let mode = only.metadata().expect("file metadata").permissions().mode();
         assert_eq!((mode & 0o777, files.count()), (0o600, 0));
 
         // The token of a cluster that was re-created at the same address.
         let file = std::fs::File::create(&token).expect("written");
         let later = std::time::SystemTime::now() + Duration::from_secs(60);
-        file.set_modified(later).expect("it is ours");
+        file.set_modified(later).expect("mtime set");
         assert!(cached_nodes(&token, &first).is_none());
     }
 
     #[test]
     fn ca_beside_the_token_is_used_unless_everybody_may_write() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let (token, ca) = (Some(folder.path().join(TOKEN)), folder.path().join(CA));
         let named = CredentialFiles { token, ca: None };
         let found = || named.clone().or_ca_beside_token().ca;
@@ -449,19 +449,19 @@ mod tests {
         std::fs::write(&ca, "").expect("written");
         assert_eq!(found(), Some(ca));
         let open = std::fs::Permissions::from_mode(0o1777);
-        std::fs::set_permissions(folder.path(), open).expect("it is ours");
+        std::fs::set_permissions(folder.path(), open).expect("permissions set");
         assert_eq!(found(), None);
     }
 
     #[test]
     fn nodes_named_in_a_folder_of_everybody_get_no_token() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let open = std::fs::Permissions::from_mode(0o1777);
-        std::fs::set_permissions(folder.path(), open).expect("it is ours");
+        std::fs::set_permissions(folder.path(), open).expect("permissions set");
         let token = folder.path().join(TOKEN);
         let url = "http://127.0.0.1:1";
         std::fs::write(folder.path().join("admin.token.nodes"), url).expect("written");
-        let named = [Endpoint::parse(url).expect("a fine URL")];
+        let named = [Endpoint::parse(url).expect("a valid URL")];
         assert!(cached_nodes(&token, &named).is_none());
     }
 }

@@ -121,7 +121,7 @@ mod tests {
             ),
             ("https://192.0.2.12:8080", &["https://[2001:db8::3]:8080"]),
         ] {
-            let teller = Endpoint::parse(teller).expect("a fine URL");
+            let teller = Endpoint::parse(teller).expect("a valid URL");
             let found = elsewhere(&teller, &addresses);
             let found: Vec<String> = found.iter().map(ToString::to_string).collect();
             assert_eq!(found, wanted);

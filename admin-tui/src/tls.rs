@@ -263,7 +263,7 @@ mod tests {
             .expect("versions")
             .with_no_client_auth()
             .with_single_cert(vec![certificate.der().clone(), authority.der.clone()], key)
-            .expect("key and certificate fit");
+            .expect("key matches the certificate");
         let config = Arc::new(config);
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("https://{}", listener.local_addr().expect("a bound address"));
@@ -275,7 +275,7 @@ mod tests {
                 // A client that does not trust us closes the connection here.
                 if stream.read(&mut request).is_ok_and(|count| count > 0) {
                     let answer = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]";
-                    stream.write_all(answer).expect("the client listens");
+                    stream.write_all(answer).expect("response written");
                     stream.conn.send_close_notify();
                     let _ = stream.flush();
                 }
@@ -287,12 +287,12 @@ mod tests {
     fn access(folder: &Path, pem: &str, url: &str) -> Access {
         let file = folder.join("ca.pem");
         std::fs::write(&file, pem).expect("written");
-        Access::read(&[url.to_owned()], None, Some(&file)).expect("a fine CA")
+        Access::read(&[url.to_owned()], None, Some(&file)).expect("a valid CA")
     }
 
     #[test]
     fn a_node_of_the_cluster_is_trusted_at_any_address() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let authority = authority();
         let access = access(folder.path(), &authority.pem, &node(&authority));
         let client = Client::new(access, limits::ANSWER_TIMEOUT).expect("a client");
@@ -301,11 +301,11 @@ mod tests {
 
     #[test]
     fn date_that_does_not_fit_names_the_clocks() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let authority = authority();
         let access = access(folder.path(), &authority.pem, &node_until(&authority, 2_020));
         let client = Client::new(access, limits::ANSWER_TIMEOUT).expect("a client");
-        let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("ended");
+        let refused = client.get::<Vec<u8>>("/v1/agents").expect_err("expired certificate");
         let refused = refused.to_string();
         assert!(refused.contains(" clock skew: local time is 20"), "{refused}");
         assert!(refused.contains("valid until 2020-01-01 00:00:00Z"), "{refused}");
@@ -314,16 +314,16 @@ mod tests {
     #[test]
     fn node_presents_the_ca_of_its_cluster() {
         let authority = authority();
-        let endpoint = Endpoint::parse(&node(&authority)).expect("a fine URL");
+        let endpoint = Endpoint::parse(&node(&authority)).expect("a valid URL");
         assert_eq!(fetch_ca(&endpoint), Ok(authority.der));
-        let silent = Endpoint::parse("https://127.0.0.1:9").expect("a fine URL");
-        let refused = fetch_ca(&silent).expect_err("nobody is there");
+        let silent = Endpoint::parse("https://127.0.0.1:9").expect("a valid URL");
+        let refused = fetch_ca(&silent).expect_err("nothing is listening");
         assert_eq!(refused.exit(), Exit::Unreachable);
     }
 
     #[test]
     fn a_node_of_another_cluster_is_not() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let url = node(&authority());
         let access = access(folder.path(), &authority().pem, &url);
         let client = Client::new(access.clone(), limits::ANSWER_TIMEOUT).expect("a client");

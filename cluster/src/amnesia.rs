@@ -366,11 +366,11 @@ mod tests {
         };
         let table = [
             (now(3, 7, 4), id(4, 100), false, "the same process"),
-            (now(3, 7, 3), id(4, 90), false, "an older word of it"),
+            (now(3, 7, 3), id(4, 90), false, "a stale report from the same process"),
             (now(4, 9, 4), id(4, 100), false, "its next incarnation"),
-            (now(4, 9, 4), id(5, 90), false, "a newer term may have cut off the rest"),
+            (now(4, 9, 4), id(5, 90), false, "a newer term may have truncated the log"),
             (now(2, 7, 4), id(4, 100), true, "an older incarnation"),
-            (now(3, 8, 4), id(4, 100), true, "the same incarnation begun again"),
+            (now(3, 8, 4), id(4, 100), true, "a reused incarnation number"),
             (now(4, 9, 3), id(4, 100), true, "an older vote"),
             (now(4, 9, 4), id(4, 99), true, "an entry is missing"),
             (now(4, 9, 4), None, true, "an empty log"),

@@ -33,7 +33,7 @@ struct Added(Listing);
 
 impl Added {
     fn and<T: Serialize + DeserializeOwned + 'static>(self, what: &str) -> Self {
-        let read = |bytes: &[u8]| decode("what was written", bytes).ok();
+        let read = |bytes: &[u8]| decode("encoded value", bytes).ok();
         Self(self.0.of::<T>(what, encode, read))
     }
 

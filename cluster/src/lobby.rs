@@ -105,7 +105,7 @@ mod tests {
         assert_eq!(lobby.guests.lock().len(), 4);
         drop(member);
         let free = lobby.acquire(from(3));
-        assert!(is_kept(&strangers[2]) && is_kept(&free), "a free place is used");
+        assert!(is_kept(&strangers[2]) && is_kept(&free), "a free slot is reused");
         drop((strangers, other, again, free));
         assert_eq!(lobby.guests.lock().len(), 0);
     }

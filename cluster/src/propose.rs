@@ -335,7 +335,7 @@ fn company_wait(core: &Core) -> Duration {
 
 /// Waits for all in-flight entries to complete or, from `until` on, for any free pipeline slot.
 async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePermit> {
-    let all = u32::try_from(limits::ENTRIES_IN_FLIGHT_MAX).expect("a few");
+    let all = u32::try_from(limits::ENTRIES_IN_FLIGHT_MAX).expect("a small constant");
     let done = slots.clone().acquire_many_owned(all);
     match tokio::time::timeout_at(until, done).await {
         Ok(Ok(mut all)) => all.split(1),
@@ -457,7 +457,7 @@ mod tests {
         let start = Instant::now();
         let at = |ms| start + Duration::from_millis(ms);
         let mut spacing = Spacing::default();
-        assert_eq!(spacing.next(at(0)), None, "nothing was before it");
+        assert_eq!(spacing.next(at(0)), None, "no previous entry");
         spacing.note(at(0), None, 1);
         assert_eq!(spacing.next(at(1)), Some(at(3)));
         assert_eq!(spacing.next(at(3)), None);
@@ -466,7 +466,7 @@ mod tests {
         }
         assert_eq!(spacing.next(at(401)), Some(at(430)));
         assert!(spacing.is_dense(at(401)) && !spacing.is_dense(at(600)));
-        assert_eq!(spacing.next(at(660)), None, "it has become quiet");
+        assert_eq!(spacing.next(at(660)), None, "idle again");
     }
 
     #[test]
@@ -480,6 +480,6 @@ mod tests {
         let last = u64::from(limits::SPACING_VAIN);
         assert_eq!(spacing.next(at(last)), None);
         spacing.note(at(last), None, 2);
-        assert!(spacing.next(at(last)).is_some(), "two have met again");
+        assert!(spacing.next(at(last)).is_some(), "batching resumes pacing");
     }
 }

@@ -38,7 +38,7 @@ impl WakeSink for Nobody {
 fn number(n: u64) -> E164 {
     let shared = if n % SHARED_EVERY == 1 { n - 1 } else { n };
     let text = format!("+8613{:09}", shared % 1_000_000_000);
-    text.parse().expect("a number with country code")
+    text.parse().expect("valid E.164 number")
 }
 
 fn profile(n: u64) -> Profile {
@@ -85,7 +85,7 @@ async fn import(commands: &CommandClient, rows: u64) {
     while offset < rows {
         let reply = commands.propose(&batch(offset, rows), PATIENCE).await;
         let Ok(Reply::Import(progress)) = reply else {
-            panic!("not taken in: {reply:?}");
+            panic!("import failed: {reply:?}");
         };
         offset = progress.next;
     }
@@ -93,7 +93,7 @@ async fn import(commands: &CommandClient, rows: u64) {
 
 /// Total size of the files in `dir`, in bytes.
 fn bytes(folder: &Path) -> u64 {
-    let files = std::fs::read_dir(folder).expect("the store is there");
+    let files = std::fs::read_dir(folder).expect("readable store directory");
     let sizes = files.filter_map(|file| file.ok()?.metadata().ok());
     sizes.map(|file| file.len()).sum()
 }
@@ -135,9 +135,9 @@ fn main() {
     }
     let rows = std::env::var("STROWGER_ROWS").ok();
     let rows: u64 = rows.and_then(|rows| rows.parse().ok()).unwrap_or(ROWS);
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let address: SocketAddr = "127.0.0.1:47990".parse().expect("an address");
-    identity::init(folder.path(), "bench", 1, address).expect("a new folder");
+    identity::init(folder.path(), "bench", 1, address).expect("empty data directory");
     let state = SharedState::default();
     let machine = ExchangeMachine::new(state.clone(), Box::new(Nobody));
     let config = ClusterConfig::new(folder.path(), address);
@@ -167,16 +167,16 @@ fn main() {
         let begun = Instant::now();
         import(&commands, rows).await;
         let took = begun.elapsed();
-        println!("{rows} customers taken in by one node: {took:.0?}, {:.0} a second", rows as f64 / took.as_secs_f64());
+        println!("{rows} customers imported on one node: {took:.0?}, {:.0}/s", rows as f64 / took.as_secs_f64());
     });
     let size = bytes(&folder.path().join("store"));
     println!("store: {:.1} GiB", size as f64 / f64::from(1u32 << 30));
     // Dropping the page cache needs root; the store's own caches are small either way.
     let emptied = std::fs::write("/proc/sys/vm/drop_caches", "3").is_ok();
-    let cold = if emptied { "caches emptied" } else { "caches as they were" };
+    let cold = if emptied { "page cache dropped" } else { "page cache not dropped" };
     let tenant = site::tenant();
     print(&format!("by number, {cold}"), &read(&cluster, &tenant, rows, 1));
-    print("by number, others", &read(&cluster, &tenant, rows, 2));
-    print("by number, the same again", &read(&cluster, &tenant, rows, 2));
+    print("by number, different keys", &read(&cluster, &tenant, rows, 2));
+    print("by number, repeated keys", &read(&cluster, &tenant, rows, 2));
     cluster.close();
 }

@@ -565,7 +565,7 @@ impl Node {
         let ended = tokio::time::timeout(limits::DRAIN_TIMEOUT, self.end()).await;
         hook.shutdown().await;
         match ended {
-            Ok(()) => tracing::info!("ended"),
+            Ok(()) => tracing::info!("shutdown complete"),
             Err(_) => tracing::warn!("shutdown timed out"),
         }
     }

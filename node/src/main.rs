@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn commands_in_the_documents_can_be_parsed() {
         let all = commands::documented("strowgerd");
-        assert!(all.len() > 20, "only {} were found", all.len());
+        assert!(all.len() > 20, "found only {} documented commands", all.len());
         let wrong = all.into_iter().filter_map(|one| {
             let words = one.words.iter().map(|word| match word.as_str() {
                 "OLD=NEW" => "192.0.2.11=198.51.100.11",

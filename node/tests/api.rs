@@ -122,12 +122,12 @@ async fn bench() -> Bench {
 }
 
 async fn bench_with(failpoint: Option<Failpoint>) -> Bench {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let (api, cluster_port) = (free_port(), free_port());
     let text = format!("[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\napi = {api}\ncluster = {cluster_port}\n");
     let config = NodeConfig::parse(&folder.path().join("node.toml"), &text, std::iter::empty());
     let config = config.expect("valid");
-    bootstrap::init(&config, "bench").expect("founded");
+    bootstrap::init(&config, "bench").expect("cluster initialised");
     let (_, vault) = bootstrap::load(&config).expect("loaded");
     let token = vault.admin_token(0);
     let state = SharedState::checked();
@@ -191,13 +191,13 @@ impl Bench {
             body.len()
         );
         if let Some(token) = token {
-            write!(head, "Authorization: Bearer {token}\r\n").expect("a string");
+            write!(head, "Authorization: Bearer {token}\r\n").expect("writing to a String");
         }
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(format!("{head}\r\n{body}").as_bytes()).await.expect("sent");
         let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("answered");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+        stream.read_to_string(&mut answer).await.expect("response received");
+        let (head, body) = answer.split_once("\r\n\r\n").expect("response headers");
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
         let value = serde_json::from_str(body).unwrap_or(Value::Null);
         (status.expect("a status"), value, answer)
@@ -227,13 +227,13 @@ struct Reader(tokio_tungstenite::WebSocketStream<tokio_tungstenite::MaybeTlsStre
 impl Reader {
     async fn next(&mut self) -> Message {
         let next = tokio::time::timeout(Duration::from_secs(5), self.0.next()).await;
-        next.expect("in time").expect("open").expect("a message")
+        next.expect("message before the timeout").expect("open").expect("a message")
     }
 
     async fn event(&mut self) -> Value {
         match self.next().await {
             Message::Text(text) => serde_json::from_str(&text).expect("JSON"),
-            other => panic!("an event was awaited, not {other:?}"),
+            other => panic!("expected an event, got {other:?}"),
         }
     }
 
@@ -282,7 +282,7 @@ async fn health_tells_that_signalling_hangs() {
     let bench = bench().await;
     for (age_s, status, state) in [(0, 200, "up"), (20, 503, "suspect")] {
         let last = Instant::now().checked_sub(Duration::from_secs(age_s));
-        let last = last.expect("this machine has run for longer");
+        let last = last.expect("host uptime exceeds the heartbeat age");
         bench.context.sign_of_life.record_heartbeat(last);
         for path in ["/health/live", "/health/ready"] {
             let (found, _, text) = bench.ask_as(None, "GET", path, None).await;
@@ -340,7 +340,7 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
     let changed = SITE.replace("[[queue]]\nname = \"main\"", "[[queue]]\nname = \"main\"\nring_s = 20");
     let (_, second, _) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
     assert_eq!(second.pointer("/diff"), Some(&json!(["~ queue main: ring_s 15 → 20"])));
-    assert_eq!(second.pointer("/generated"), Some(&json!([])), "secrets stay");
+    assert_eq!(second.pointer("/generated"), Some(&json!([])), "secrets are retained");
     // Without a version, rolls back to the previous one.
     let back = json!({});
     let (_, third, _) = bench.ask("POST", "/v1/site/rollback", Some(&back)).await;
@@ -414,7 +414,7 @@ async fn commands_have_outcomes_and_events_can_be_resumed() {
     assert_eq!(text_at(&outcome, "/entity"), "c1");
     let mut rest = bench.events(&cursor).await;
     let first = rest.event().await;
-    assert_ne!(text_at(&first, "/cursor"), cursor, "what was seen does not come again");
+    assert_ne!(text_at(&first, "/cursor"), cursor, "events before the cursor are not replayed");
     assert_ne!(text_at(&first, "/type"), "site.applied");
 
     let mut now = bench.events("now").await;
@@ -426,7 +426,7 @@ async fn commands_have_outcomes_and_events_can_be_resumed() {
     assert_eq!(text_at(&old.event().await, "/error/code"), "SW0607");
     match old.next().await {
         Message::Close(Some(frame)) => assert_eq!(u16::from(frame.code), 4000),
-        other => panic!("a close frame was awaited, not {other:?}"),
+        other => panic!("expected a close frame, got {other:?}"),
     }
     bench.context.stop.cancel();
 }
@@ -456,12 +456,12 @@ async fn hours_are_shown_for_now_and_a_day_and_opened_by_hand() {
     let now = bench.get("/v1/hours/office").await;
     assert_eq!(text_at(&now, "/state"), "closed");
     let (until, next) = (text_at(&now, "/overridden_until_at").to_owned(), text_at(&now, "/next_change_at").to_owned());
-    assert_eq!(until, next, "it opens when that is over");
+    assert_eq!(until, next, "reopens when the override expires");
     let soon = by_hand(json!(false), json!(1));
     assert_eq!(bench.ask("POST", "/v1/commands", Some(&soon)).await.0, 200);
     tokio::time::sleep(Duration::from_millis(1_200)).await;
     let now = bench.get("/v1/hours/office").await;
-    assert_eq!(text_at(&now, "/state"), "open", "it has expired by itself");
+    assert_eq!(text_at(&now, "/state"), "open", "the override has expired");
     let endless = by_hand(json!(true), Value::Null);
     let (status, body, _) = bench.ask("POST", "/v1/commands", Some(&endless)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (400, "SW0603"));
@@ -487,7 +487,7 @@ async fn ten_thousand_known_secrets_are_applied_in_one_request() {
     let bench = bench().await;
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
-        writeln!(csv, "{},secret-{n}", 20_000 + n).expect("a string");
+        writeln!(csv, "{},secret-{n}", 20_000 + n).expect("writing to a String");
     }
     let text = format!("{SITE}[[extension]]\nfile = \"users.csv\"\nname = \"Hall\"\n");
     let body = upload(&text, &[("users.csv", csv.as_bytes())], false);
@@ -508,7 +508,7 @@ async fn extensions_are_imported_and_stay_when_a_site_is_applied() {
     let path = "/v1/extensions/import";
     let few = "extension,password\n5001,a\n1001,b\n";
     let (status, ..) = bench.ask("POST", path, Some(&import(few, false, false))).await;
-    assert_eq!(status, 404, "into no site");
+    assert_eq!(status, 404, "no site to import into");
     let (status, ..) = bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     assert_eq!(status, 200);
     let bad = "extension,password\n5001,a\n4008,b\n";
@@ -532,8 +532,8 @@ async fn extensions_are_imported_and_stay_when_a_site_is_applied() {
 
     let changed = SITE.replace("extension = \"1001\"", "extension = \"5001\"");
     let (status, applied, text) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
-    assert_eq!(status, 200, "an agent may work at an imported extension: {text}");
-    assert_eq!(applied.pointer("/generated"), Some(&json!([])), "secrets stay");
+    assert_eq!(status, 200, "an agent may use an imported extension: {text}");
+    assert_eq!(applied.pointer("/generated"), Some(&json!([])), "secrets are retained");
     let kept = bench.get("/v1/extensions/5001").await;
     assert_eq!(kept.get("imported"), Some(&json!(true)));
     let (_, back, text) = bench.ask("POST", "/v1/site/rollback", Some(&json!({ "version": 1 }))).await;
@@ -568,7 +568,7 @@ async fn site_is_applied_again_without_its_folder() {
     let people = base64.decode(text_at(&part, "/content")).expect("base64");
     assert_eq!(people, b"extension,password\n2001,\n");
     let (status, ..) = bench.ask("GET", "/v1/site?file=telco.secret", None).await;
-    assert_eq!(status, 404, "secrets stay in the exchange");
+    assert_eq!(status, 404, "secrets are never exported");
 
     let kept: [(&str, &[u8]); 1] = [("people.csv", &people)];
     let site = upload(text_at(&shown, "/text"), &kept, false);
@@ -601,7 +601,7 @@ async fn ten_thousand_extensions_are_imported_in_one_request() {
     bench.ask("POST", "/v1/site", Some(&upload(SITE, &[], false))).await;
     let mut csv = String::from("extension,password\n");
     for n in 0..10_000 {
-        writeln!(csv, "{},secret-{n}", 20_000 + n).expect("a string");
+        writeln!(csv, "{},secret-{n}", 20_000 + n).expect("writing to a String");
     }
     let body = json!({ "file": "u.csv", "text": csv });
     let begun = Instant::now();

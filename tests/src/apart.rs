@@ -58,7 +58,7 @@ pub fn phones() -> IpAddr {
 /// One of the phones' addresses, numbered 0 to 19.
 pub fn phones_at(number: u8) -> IpAddr {
     let last = PHONES.start() + number;
-    assert!(PHONES.contains(&last), "there are no phones at {last}");
+    assert!(PHONES.contains(&last), "{last} is outside the phones' address range");
     IpAddr::from([127, 73, 0, last])
 }
 
@@ -105,7 +105,7 @@ impl Apart {
         // These clusters exist for network faults.
         use_production_leases();
         Self {
-            folder: tempfile::tempdir().expect("a temporary folder"),
+            folder: tempfile::tempdir().expect("temporary directory"),
             name: cluster_name(),
             nodes: (0..nodes).map(|_| None).collect(),
             ids: (1..=u64::from(nodes)).collect(),
@@ -123,7 +123,7 @@ impl Apart {
     /// Writes a node file with additional `keys` in `[node]`.
     pub(crate) fn write_node_file(&self, number: u8, keys: &str) {
         let (folder, id) = (self.node_folder(number), self.id(number));
-        std::fs::create_dir_all(folder.join("log")).expect("a temporary folder is writable");
+        std::fs::create_dir_all(folder.join("log")).expect("writable directory");
         let address = (self.address_of)(number);
         let text = format!(
             "[node]\nid = {id}\ndata = \"data\"\n{keys}\n\
@@ -132,7 +132,7 @@ impl Apart {
              [limits]\nper_source_rps = 200\ntrusted_sources = [\"{PHONES_NET}\"]\n\n\
              [log]\nfile = \"log/strowgerd.log\"\nlevel = \"info\"\n"
         );
-        std::fs::write(folder.join("node.toml"), text).expect("a temporary folder is writable");
+        std::fs::write(folder.join("node.toml"), text).expect("writable directory");
     }
 
     /// Creates the cluster, starts its nodes and applies the site.
@@ -140,11 +140,11 @@ impl Apart {
         tone::write_wav(&self.file("hello.wav"), GREETING_HZ, 1);
         tone::write_wav(&self.file("hold.wav"), MUSIC_HZ, 3);
         let file = self.file("site.toml");
-        std::fs::write(&file, site).expect("a temporary folder is writable");
+        std::fs::write(&file, site).expect("writable directory");
         self.daemon(1, &["init", "--name", "apart"]);
         let token = self.node_folder(1).join("data/admin.token");
-        let text = std::fs::read_to_string(token).expect("made with the cluster");
-        std::fs::write(self.token_file(), &text).expect("a temporary folder is writable");
+        let text = std::fs::read_to_string(token).expect("created by init");
+        std::fs::write(self.token_file(), &text).expect("writable directory");
         text.trim().clone_into(&mut self.token);
         self.run(1);
         for number in self.numbers().skip(1) {
@@ -153,7 +153,7 @@ impl Apart {
         self.apply(&file);
         if !passwords.is_empty() {
             let list = self.folder.path().join("passwords.csv");
-            std::fs::write(&list, passwords).expect("a temporary folder is writable");
+            std::fs::write(&list, passwords).expect("writable directory");
             let list = list.to_str().expect("plain ASCII").to_owned();
             let (code, _, err) = self.command(&["extension", "import", &list]);
             assert_eq!(code, 0, "{err}");
@@ -162,7 +162,7 @@ impl Apart {
 
     fn apply(&self, site: &Path) {
         let site = site.to_str().expect("plain ASCII");
-        eventually(DEADLINE, "the site is in force", || {
+        eventually(DEADLINE, "the site is applied", || {
             let (code, _, err) = self.command(&["site", "apply", site]);
             if code != 0 {
                 println!("site apply: {err}");
@@ -190,7 +190,7 @@ impl Apart {
 
     /// The node numbers.
     pub fn numbers(&self) -> RangeInclusive<u8> {
-        1..=u8::try_from(self.nodes.len()).expect("made with a small number of nodes")
+        1..=u8::try_from(self.nodes.len()).expect("at most 255 nodes")
     }
 
     /// The nodes that have a process, including frozen ones.
@@ -205,7 +205,7 @@ impl Apart {
     }
 
     fn node(&self, number: u8) -> &Process {
-        self.nodes[at(number)].as_ref().expect("the node runs")
+        self.nodes[at(number)].as_ref().expect("the node is running")
     }
 
     fn namespace(&self, number: u8) -> String {
@@ -282,7 +282,7 @@ impl Apart {
     /// The path of a node's running executable.
     pub fn program(&self, number: u8) -> PathBuf {
         let link = format!("/proc/{}/exe", self.process(number));
-        std::fs::read_link(link).expect("a running process has a program")
+        std::fs::read_link(link).expect("the process is running")
     }
 
     /// Runs a node that is expected to exit. Returns the exit code (124 on timeout), stdout and stderr.
@@ -315,12 +315,12 @@ impl Apart {
             }
             (code == 0).then_some(())
         });
-        let id = self.ids.iter().max().expect("there are nodes") + 1;
+        let id = self.ids.iter().max().expect("at least one node") + 1;
         self.ids[at(number)] = id;
         let folder = self.node_folder(number);
         self.write_node_file(number, "");
         let data = folder.join("data");
-        std::fs::remove_dir_all(&data).expect("a dead node holds nothing open");
+        std::fs::remove_dir_all(&data).expect("removable data directory");
         self.take_in(number);
     }
 
@@ -343,7 +343,7 @@ impl Apart {
 
     /// Kills a node with SIGKILL, and returns the time of the signal. The kernel keeps relaying its calls briefly.
     pub fn kill_process(&mut self, number: u8) -> Instant {
-        self.nodes[at(number)].take().expect("the node runs").kill()
+        self.nodes[at(number)].take().expect("the node is running").kill()
     }
 
     /// Runs a CLI command. Returns the exit code, stdout and stderr.
@@ -372,7 +372,7 @@ impl Apart {
     pub fn api(&self, number: u8) -> Api {
         let url = self.url(number);
         match self.ca_file().map(std::fs::read) {
-            Some(pem) => Api::with_ca(&url, &self.token, &pem.expect("made with the cluster")),
+            Some(pem) => Api::with_ca(&url, &self.token, &pem.expect("created by init")),
             None => Api::new(&url, &self.token),
         }
     }
@@ -389,7 +389,7 @@ impl Apart {
 
     /// An API client for any running node.
     pub fn any_api(&self) -> Api {
-        self.api(self.running().next().expect("a node runs"))
+        self.api(self.running().next().expect("a node is running"))
     }
 
     /// The current leader.
@@ -506,12 +506,12 @@ fn go_local(name: &str) -> Result<(), String> {
 /// Runs `action` in a named network namespace. The sockets, threads and processes that it creates stay there.
 pub(crate) fn in_namespace<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> T {
     let path = format!("/run/netns/{name}");
-    let there = File::open(path).expect("the namespace is there");
+    let there = File::open(path).expect("the namespace exists");
     std::thread::scope(|scope| {
         let done = scope.spawn(|| {
-            setns(&there, CloneFlags::CLONE_NEWNET).expect("the test made it");
+            setns(&there, CloneFlags::CLONE_NEWNET).expect("setns succeeds");
             act()
         });
-        done.join().expect("what is done there says itself what went wrong")
+        done.join().expect("the action does not panic")
     })
 }

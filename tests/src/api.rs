@@ -194,7 +194,7 @@ impl Api {
         let url = format!("{}/v1/events?from={from}", self.base.replacen("http", "ws", 1));
         let mut request = url.into_client_request().map_err(|error| error.to_string())?;
         let value = format!("Bearer {}", self.token);
-        let value = value.parse().map_err(|_| "the token is no header value".to_owned())?;
+        let value = value.parse().map_err(|_| "the token is not a valid header value".to_owned())?;
         request.headers_mut().insert("authorization", value);
         let (socket, _) = tokio_tungstenite::tungstenite::connect(request).map_err(|error| error.to_string())?;
         if let MaybeTlsStream::Plain(stream) = socket.get_ref() {

@@ -25,7 +25,7 @@ pub struct Arrival {
 
 /// Enables `SO_TIMESTAMPNS` on the socket.
 pub fn note_times(socket: &UdpSocket) {
-    setsockopt(socket, sockopt::ReceiveTimestampns, &true).expect("Linux has this option");
+    setsockopt(socket, sockopt::ReceiveTimestampns, &true).expect("SO_TIMESTAMPNS is supported");
 }
 
 /// Reads a datagram; `None` on the socket's read timeout.
@@ -67,16 +67,16 @@ mod tests {
 
     #[test]
     fn a_datagram_that_is_read_late_has_the_time_of_its_arrival() {
-        let socket = UdpSocket::bind("127.0.0.1:0").expect("loopback has free ports");
+        let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
         let own = socket.local_addr().expect("bound");
         note_times(&socket);
         let unread = Duration::from_millis(100);
         // The kernel enables timestamping asynchronously after the first socket requests it.
-        eventually(DEADLINE, "the wait is not counted", || {
+        eventually(DEADLINE, "the timestamp excludes the read delay", || {
             let sent = Instant::now();
-            socket.send_to(b"sound", own).expect("loopback takes it");
+            socket.send_to(b"sound", own).expect("loopback send succeeds");
             std::thread::sleep(unread);
-            let arrival = receive(&socket, &mut [0; 16]).expect("it is there");
+            let arrival = receive(&socket, &mut [0; 16]).expect("a queued datagram");
             assert_eq!((arrival.length, arrival.from), (5, own));
             assert!(arrival.at + 2 * SAME_MOMENT >= sent);
             (arrival.at < sent + unread / 2).then_some(())

@@ -60,7 +60,7 @@ impl Asterisk {
     }
 
     fn running(package: Unpacked, files: &[(&str, String)], options: &[&str]) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let own = folder.path().display();
         let data = package.folder().join("usr/share/asterisk");
         let modules = package.folder().join("usr/lib/x86_64-linux-gnu/asterisk/modules");
@@ -74,28 +74,28 @@ impl Asterisk {
         let load = MODULES.iter().map(|name| format!("load = {name}.so\n"));
         let load = format!("[modules]\nautoload = no\n{}", load.collect::<String>());
         let write = |name: &str, text: &str| {
-            std::fs::write(folder.path().join(name), text).expect("a temporary folder");
+            std::fs::write(folder.path().join(name), text).expect("writable directory");
         };
         write("asterisk.conf", &places);
         write("modules.conf", &load);
         write("logger.conf", "[logfiles]\nconsole = verbose,warning,error\n");
         files.iter().for_each(|(name, text)| write(name, text));
-        let log = File::create(folder.path().join("log")).expect("a temporary folder");
+        let log = File::create(folder.path().join("log")).expect("writable directory");
         let child = command(&package, &folder)
             .args(["-f", "-n"])
             .args(options)
             .stdin(Stdio::null())
-            .stdout(log.try_clone().expect("a file handle can be copied"))
+            .stdout(log.try_clone().expect("clonable file handle"))
             .stderr(log)
             .spawn()
-            .expect("it was unpacked");
+            .expect("the package is unpacked");
         let asterisk = Self { package, folder, child };
         let booted = || {
             let said = asterisk.command("core waitfullybooted");
             said.contains("fully booted").then_some(())
         };
         let booted = within_time(DEADLINE, booted).is_some();
-        assert!(booted, "Asterisk does not start: {}", asterisk.log());
+        assert!(booted, "Asterisk failed to start: {}", asterisk.log());
         asterisk
     }
 
@@ -112,7 +112,7 @@ impl Asterisk {
 
     /// Replaces a configuration file. It takes effect on the next reload.
     pub fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.folder.path().join(name), text).expect("a temporary folder");
+        std::fs::write(self.folder.path().join(name), text).expect("writable directory");
     }
 
     /// Its log so far.

@@ -29,7 +29,7 @@ pub struct RtpCapture {
 impl RtpCapture {
     /// Captures the packets that match a pcap filter on an Ethernet interface.
     pub fn start(interface: &str, filter: &str) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let file = folder.path().join("rtp.pcap");
         let dumpcap = Command::new("dumpcap")
             .args(["-q", "-P", "-i", interface, "-s", "64", "-B", "64", "-f", filter, "-w"])
@@ -39,7 +39,7 @@ impl RtpCapture {
             .stderr(Stdio::null())
             .spawn()
             .expect("dumpcap (Debian package wireshark-common) is installed");
-        eventually(DEADLINE, "the capture begins", || {
+        eventually(DEADLINE, "the capture starts", || {
             let written = file.metadata().is_ok_and(|file| file.len() > 0);
             written.then_some(())
         });
@@ -49,7 +49,7 @@ impl RtpCapture {
     /// Stops the capture and returns the streams by destination. `fault` is in Unix seconds.
     pub fn finish(mut self, fault: f64) -> BTreeMap<SocketAddr, Stream> {
         let pid = i32::try_from(self.dumpcap.id()).expect("a pid fits");
-        kill(Pid::from_raw(pid), Signal::SIGINT).expect("it runs");
+        kill(Pid::from_raw(pid), Signal::SIGINT).expect("dumpcap is running");
         self.dumpcap.wait().expect("our own child");
         read(&self.folder.path().join("rtp.pcap"), fault)
     }
@@ -64,12 +64,12 @@ impl Drop for RtpCapture {
 
 /// The captured streams that started before the fault.
 fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
-    let bytes = std::fs::read(file).expect("dumpcap has written it");
+    let bytes = std::fs::read(file).expect("the capture file exists");
     let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
     let parts_of_second = match word(0) {
         0xa1b2_c3d4 => 1e6,
         0xa1b2_3c4d => 1e9,
-        other => panic!("no pcap file begins with {other:x}"),
+        other => panic!("invalid pcap magic number {other:x}"),
     };
     let mut times: BTreeMap<SocketAddr, (IpAddr, Vec<f64>)> = BTreeMap::new();
     // A 24-byte file header, then records of a 16-byte header followed by Ethernet, IPv4 and UDP.

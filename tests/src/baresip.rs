@@ -60,21 +60,21 @@ impl Baresip {
     }
 
     fn start_as(account: &Account<'_>, encrypts: bool) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let control_port = std::net::TcpListener::bind((account.address, 0))
             .and_then(|listener| listener.local_addr())
-            .expect("loopback has free ports")
+            .expect("a free port")
             .port();
         tone::write_wav(&folder.path().join("tone.wav"), account.tone_hz, TONE_S);
-        std::fs::create_dir(folder.path().join("heard")).expect("a temporary folder");
+        std::fs::create_dir(folder.path().join("heard")).expect("writable directory");
         write_configuration(folder.path(), (account, encrypts), control_port);
-        let log = std::fs::File::create(folder.path().join("log")).expect("a temporary folder");
+        let log = std::fs::File::create(folder.path().join("log")).expect("writable directory");
         let mut child = Command::new("baresip")
             .arg("-s")
             .arg("-f")
             .arg(folder.path())
             .stdin(Stdio::null())
-            .stdout(log.try_clone().expect("a file handle can be copied"))
+            .stdout(log.try_clone().expect("clonable file handle"))
             .stderr(log)
             .spawn()
             .unwrap_or_else(|error| panic!("baresip (Debian package baresip-core): {error}"));
@@ -85,7 +85,7 @@ impl Baresip {
             let log = std::fs::read_to_string(folder.path().join("log")).unwrap_or_default();
             panic!("baresip opened no control port; its log:\n{log}");
         };
-        control.set_read_timeout(Some(Duration::from_millis(50))).expect("a TCP socket takes a timeout");
+        control.set_read_timeout(Some(Duration::from_millis(50))).expect("non-zero timeout");
         Self { child, folder, control, buffer: Vec::new(), seen: Vec::new(), tokens: 0 }
     }
 
@@ -94,8 +94,8 @@ impl Baresip {
         self.tokens += 1;
         let token = self.tokens.to_string();
         let request = json!({"command": name, "params": parameters, "token": token});
-        self.control.write_all(&netstring::encode(&request.to_string())).expect("baresip runs and listens");
-        eventually(Duration::from_secs(5), &format!("baresip answers to {name}"), || {
+        self.control.write_all(&netstring::encode(&request.to_string())).expect("the control connection is open");
+        eventually(Duration::from_secs(5), &format!("baresip responds to {name}"), || {
             self.read();
             let index = self.seen.iter().position(|value| value["token"] == token.as_str())?;
             Some(self.seen.remove(index)["data"].as_str().unwrap_or_default().to_owned())
@@ -155,7 +155,7 @@ impl Baresip {
     /// Its recordings of the far end, oldest first.
     pub fn recordings(&self) -> Vec<PathBuf> {
         let mut files: Vec<PathBuf> = std::fs::read_dir(self.folder.path().join("heard"))
-            .expect("made at the start")
+            .expect("created at startup")
             .flatten()
             .map(|entry| entry.path())
             .filter(|path| path.to_string_lossy().ends_with("dec.wav"))
@@ -270,7 +270,7 @@ fn write_configuration(folder: &Path, (account, encrypts): (&Account<'_>, bool),
         None => format!("<sip:{user}@{address}>;regint=0;answermode={answer};audio_codecs=PCMU/8000/1{option}\n"),
     };
     for (name, text) in [("config", configuration), ("accounts", line), ("contacts", String::new())] {
-        std::fs::write(folder.join(name), text).expect("a temporary folder is writable");
+        std::fs::write(folder.join(name), text).expect("writable directory");
     }
 }
 

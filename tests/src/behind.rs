@@ -88,10 +88,10 @@ impl Behind {
 
     /// Runs `action` in the namespace. The sockets, threads and processes that it creates stay there.
     pub fn enter<T>(&self, act: impl FnOnce() -> T) -> T {
-        let outside = File::open("/proc/thread-self/ns/net").expect("a thread has a network");
-        setns(&self.inside, CloneFlags::CLONE_NEWNET).expect("who made it may enter");
+        let outside = File::open("/proc/thread-self/ns/net").expect("the thread's namespace opens");
+        setns(&self.inside, CloneFlags::CLONE_NEWNET).expect("setns succeeds");
         let result = act();
-        setns(&outside, CloneFlags::CLONE_NEWNET).expect("a thread may return to where it was");
+        setns(&outside, CloneFlags::CLONE_NEWNET).expect("setns back succeeds");
         result
     }
 }

@@ -44,7 +44,7 @@ pub struct Browser {
 pub fn install() -> Option<PathBuf> {
     let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
     let installed = setup.arg("browser").stderr(Stdio::inherit()).output();
-    let installed = installed.expect("the repository has it");
+    let installed = installed.expect("setup.sh runs");
     if !installed.status.success() {
         crate::prerequisite::missing("Chromium");
         return None;
@@ -95,7 +95,7 @@ pub fn serve_page(address: &str, html: &str) -> mpsc::Receiver<String> {
 impl Browser {
     /// Starts the binary from [`install`] with a window of this width and height.
     pub fn start(program: &Path, (width, height): (u32, u32)) -> Self {
-        let profile = tempfile::tempdir().expect("a temporary folder");
+        let profile = tempfile::tempdir().expect("temporary directory");
         // Enable "Block third-party cookies".
         let settings = profile.path().join("Default");
         std::fs::create_dir(&settings).expect("a writable profile");
@@ -135,7 +135,7 @@ impl Browser {
     }
 
     fn attach(url: String, process: Option<(Child, TempDir)>) -> Self {
-        let (socket, _) = tungstenite::connect(url.as_str()).expect("DevTools accepts");
+        let (socket, _) = tungstenite::connect(url.as_str()).expect("DevTools connection");
         Self { process, url, socket, asked: 0 }
     }
 
@@ -165,15 +165,15 @@ impl Browser {
     fn ask(&mut self, method: &str, params: &Value) -> Value {
         self.asked += 1;
         let text = json!({"id": self.asked, "method": method, "params": params}).to_string();
-        self.socket.send(Message::text(text)).expect("it reads");
+        self.socket.send(Message::text(text)).expect("DevTools write");
         loop {
-            let Message::Text(text) = self.socket.read().expect("it answers") else {
+            let Message::Text(text) = self.socket.read().expect("DevTools read") else {
                 continue;
             };
             let answer: Value = serde_json::from_str(&text).expect("JSON");
             if answer["method"] == "Page.javascriptDialogOpening" {
                 let accept = json!({"id": 0, "method": "Page.handleJavaScriptDialog", "params": {"accept": true}});
-                self.socket.send(Message::text(accept.to_string())).expect("it reads");
+                self.socket.send(Message::text(accept.to_string())).expect("DevTools write");
             }
             // Events have no id.
             if answer["id"] == self.asked {

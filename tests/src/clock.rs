@@ -66,16 +66,16 @@ impl Clock {
     pub fn real(folder: &Path) -> Self {
         let source = folder.join("clock.c");
         let library = folder.join("clock.so");
-        std::fs::write(&source, SOURCE).expect("the folder is writable");
+        std::fs::write(&source, SOURCE).expect("writable directory");
         let built = Command::new("cc").args(["-shared", "-fPIC", "-O2", "-o"]).args([&library, &source]).status();
-        assert!(built.is_ok_and(|status| status.success()), "a C compiler builds the clock");
+        assert!(built.is_ok_and(|status| status.success()), "failed to compile the clock library");
         Self { library, ahead_s: 0 }
     }
 
     /// A copy of this clock, set to `time`.
     pub fn moved_to(&self, moment: Moment) -> Self {
         let ahead_s = moment.s.checked_sub(Moment::real().s);
-        Self { library: self.library.clone(), ahead_s: ahead_s.expect("a moment to come") }
+        Self { library: self.library.clone(), ahead_s: ahead_s.expect("a time in the future") }
     }
 
     /// This clock's current time.
@@ -106,7 +106,7 @@ impl Clock {
     /// If the library's directory is not writable.
     pub fn leap(&self, pid: Pid, hours: usize) {
         let leapt = self.library.with_file_name(pid.to_string());
-        std::fs::write(leapt, vec![b'h'; hours]).expect("the folder is writable");
+        std::fs::write(leapt, vec![b'h'; hours]).expect("writable directory");
     }
 }
 
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_program_sees_the_other_clock() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let later = Moment::real().plus(40 * 86_400);
         let clock = Clock::showing(folder.path(), later);
         let told =

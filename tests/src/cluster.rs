@@ -119,7 +119,7 @@ impl Cluster {
     ) -> Self {
         let mut daemon = Command::new(programs::path_in(programs, "strowgerd"));
         let network = Network::own();
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let site_folder = folder.path().join("site");
         copy_folder(&programs::fixture("sites"), &site_folder);
         tone::write_wav(&site_folder.join("hello.wav"), GREETING_HZ, 1);
@@ -137,21 +137,21 @@ impl Cluster {
     /// The stock demo, with its sample site and customers but no simulated phones.
     pub fn sample() -> Self {
         let network = Network::own();
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         Self::running(network, folder, &[], programs::strowgerd())
     }
 
     /// As [`Self::sample`], with synthetic history. `prepare` returns environment variables for the nodes.
     pub fn sample_with_history(nodes: u8, prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
         let (network, mut daemon) = (Network::own(), programs::strowgerd());
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         daemon.envs(prepare());
         Self::running(network, folder, &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()], daemon)
     }
 
     /// One node with the sample site, its history and simulated traffic.
     pub fn sample_with_traffic() -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         Self::launch(Network::own(), folder, &[OsStr::new("--nodes=1")], programs::strowgerd())
     }
 
@@ -213,7 +213,7 @@ impl Cluster {
 
     /// An API client for any live node.
     pub fn any_api(&self) -> Api {
-        eventually(DEADLINE, "a node answers", || {
+        eventually(DEADLINE, "a node is live", || {
             self.apis().into_iter().find(|api| api.get("/health/live").is_ok_and(|answer| answer.status == 200))
         })
     }
@@ -227,7 +227,7 @@ impl Cluster {
             .flatten()
             .find(|row| row.get(0) == Some(extension))
             .and_then(|row| row.get(1).map(str::to_owned))
-            .unwrap_or_else(|| panic!("phones.csv names no extension {extension}"))
+            .unwrap_or_else(|| panic!("phones.csv has no extension {extension}"))
     }
 
     /// Runs a CLI command against the cluster. Returns the exit code, stdout and stderr.
@@ -249,7 +249,7 @@ impl Cluster {
         let (code, token, error) = self.command(&[&["token", "create", "--name", name], options].concat());
         assert_eq!(code, 0, "{error}");
         let file = self.dir().join(format!("{name}.token"));
-        std::fs::write(&file, token).expect("a temporary folder");
+        std::fs::write(&file, token).expect("writable directory");
         let mut command = self.client();
         command.env("STROWGER_TOKEN_FILE", file);
         command
@@ -289,7 +289,7 @@ impl Cluster {
     /// Kills node `number` with SIGKILL, and returns the time of the signal. The kernel keeps relaying its calls
     /// briefly.
     pub fn kill_process(&mut self, number: u64) -> Instant {
-        kill(self.pid(number), Signal::SIGKILL).expect("the node runs");
+        kill(self.pid(number), Signal::SIGKILL).expect("the node is running");
         let moment = Instant::now();
         self.restarted.remove(&number);
         moment
@@ -297,7 +297,7 @@ impl Cluster {
 
     /// Sends a signal to node `number`.
     pub fn signal(&self, number: u64, signal: Signal) {
-        kill(self.pid(number), signal).expect("the node runs");
+        kill(self.pid(number), signal).expect("the node is running");
     }
 
     /// Restarts a dead node that is expected to exit. Returns the exit code (124 on timeout), stdout and stderr.
@@ -314,7 +314,7 @@ impl Cluster {
     /// Stops node `number` with SIGTERM and waits for it to exit.
     pub fn end(&mut self, number: u64) {
         let pid = self.pid(number);
-        kill(pid, Signal::SIGTERM).expect("the node runs");
+        kill(pid, Signal::SIGTERM).expect("the node is running");
         wait_gone(pid);
         self.restarted.remove(&number);
     }
@@ -454,9 +454,9 @@ pub fn node_number(id: &Value) -> Option<u64> {
 }
 
 fn copy_folder(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("a temporary folder is writable");
-    for entry in std::fs::read_dir(from).expect("the fixture folder is there").flatten() {
-        std::fs::copy(entry.path(), to.join(entry.file_name())).expect("a small file copies");
+    std::fs::create_dir_all(to).expect("writable directory");
+    for entry in std::fs::read_dir(from).expect("the fixture directory exists").flatten() {
+        std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copyable fixture");
     }
 }
 

@@ -18,12 +18,12 @@ pub struct Documented {
 /// Every documented command of `program`.
 pub fn documented(program: &str) -> Vec<Documented> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
-    let root = root.expect("each crate lies in the repository");
+    let root = root.expect("the crate is inside the repository");
     let mut pages = vec![root.join("README.md"), root.join("ARCHITECTURE.md")];
-    let folders = fs::read_dir(root.join("docs")).expect("the manual").flatten();
+    let folders = fs::read_dir(root.join("docs")).expect("readable docs directory").flatten();
     for folder in folders.filter(|entry| entry.path().is_dir()) {
-        let files = fs::read_dir(folder.path()).expect("a folder of pages");
-        let files = files.map(|file| file.expect("it can be listed").path());
+        let files = fs::read_dir(folder.path()).expect("readable directory");
+        let files = files.map(|file| file.expect("readable directory entry").path());
         pages.extend(files.filter(|file| file.extension().is_some_and(|end| end == "md")));
     }
     let mut found = Vec::new();
@@ -85,7 +85,7 @@ fn words(code: &str, program: &str) -> Option<Vec<String>> {
     }
     // Markdown tables escape `|` with a backslash.
     let words = shlex::split(&code.replace("\\|", "|"));
-    let words = words.unwrap_or_else(|| panic!("a quote has no end: {code}"));
+    let words = words.unwrap_or_else(|| panic!("unterminated quote: {code}"));
     let is_own = |word: &String| !["|", ">", "&&", ";"].contains(&word.as_str());
     let words = words.into_iter().take_while(is_own).map(|word| {
         let word = word.trim_matches(['[', ']']);

@@ -9,7 +9,7 @@ pub struct Cores(CpuSet);
 impl Cores {
     /// Saves the calling thread's affinity.
     pub fn of_this_thread() -> Self {
-        Self(sched_getaffinity(own()).expect("the kernel tells"))
+        Self(sched_getaffinity(own()).expect("sched_getaffinity succeeds"))
     }
 
     /// Pins this thread, and so the threads and processes it starts from now on, to the allowed core at zero-based

@@ -17,7 +17,7 @@ pub fn number(n: u64) -> u64 {
 
 /// Writes these customers with two numbers each. The second number is invalid for multiples of `invalid_every`.
 pub fn write(path: &Path, customers: Range<u64>, bad: u64) {
-    let file = File::create(path).expect("a file can be made");
+    let file = File::create(path).expect("writable path");
     let mut file = BufWriter::new(file);
     writeln!(file, "id,name,tier,number,phone2,city").expect("written");
     for n in customers {

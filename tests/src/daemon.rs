@@ -20,14 +20,14 @@ pub struct Daemon {
 /// Creates `dir` and writes the node file for node `number` at 127.0.0.`number`. Its data and log go in the same
 /// directory.
 pub fn node_file(folder: &Path, number: u64) -> PathBuf {
-    std::fs::create_dir_all(folder.join("log")).expect("a temporary folder");
+    std::fs::create_dir_all(folder.join("log")).expect("writable directory");
     let file = folder.join("node.toml");
     let text = format!(
         "[node]\nid = {number}\ndata = \"data\"\n[listen]\naddress = \"127.0.0.{number}\"\n\
          [limits]\ntrusted_sources = [\"127.0.0.0/8\"]\n\
          [log]\nfile = \"log/strowgerd.log\"\nlevel = \"info\"\n"
     );
-    std::fs::write(&file, text).expect("a temporary folder");
+    std::fs::write(&file, text).expect("writable directory");
     file
 }
 

@@ -41,7 +41,7 @@ pub struct Databases {
 pub fn install() -> Option<PathBuf> {
     let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
     let installed = setup.arg("databases").stderr(Stdio::inherit()).output();
-    let installed = installed.expect("the repository has it");
+    let installed = installed.expect("setup.sh runs");
     if !installed.status.success() {
         crate::prerequisite::missing("PostgreSQL and MariaDB");
         return None;
@@ -55,7 +55,7 @@ impl Databases {
     /// on every start.
     pub fn new(programs: PathBuf, at_start: &str) -> Self {
         let made = Self::postgres_only(programs);
-        std::fs::write(made.path("start.sql"), at_start).expect("the folder is writable");
+        std::fs::write(made.path("start.sql"), at_start).expect("writable directory");
         // Host names cannot be resolved inside the test's network namespace.
         made.run(
             made.command(Path::new("mariadb-install-db"))
@@ -68,11 +68,11 @@ impl Databases {
 
     /// Initialises only PostgreSQL.
     pub fn postgres_only(programs: PathBuf) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let own = folder.path().metadata().expect("it was just made").uid();
+        let folder = tempfile::tempdir().expect("temporary directory");
+        let own = folder.path().metadata().expect("the directory exists").uid();
         if own == 0 {
             let given = chown(folder.path(), Some(NOBODY), Some(NOBODY));
-            given.expect("root may give a folder away");
+            given.expect("chown succeeds as root");
         }
         let made = Self {
             folder,
@@ -124,7 +124,7 @@ impl Databases {
 
     fn spawn(&mut self, mut command: Command, ends: Signal) {
         let log = File::options().create(true).append(true).open(self.path(LOG));
-        let log = log.expect("the folder is writable");
+        let log = log.expect("writable directory");
         let both = log.try_clone().expect("an open file");
         let child = command.stdin(Stdio::null()).stdout(log).stderr(both).spawn();
         let child = child.expect("installed by packaging/setup.sh");
@@ -152,7 +152,7 @@ impl Databases {
         if self.path("mariadb").exists() {
             self.spawn(mariadb, Signal::SIGTERM);
         }
-        eventually(DEADLINE, "PostgreSQL can be asked", || {
+        eventually(DEADLINE, "PostgreSQL accepts connections", || {
             let (code, ..) = programs::run(&mut self.client("pg_isready"));
             (code == 0).then_some(())
         });
@@ -168,7 +168,7 @@ impl Databases {
     /// Runs a `psql` script.
     pub fn fill(&self, script: &str) {
         let file = self.path("script.sql");
-        std::fs::write(&file, script).expect("the folder is writable");
+        std::fs::write(&file, script).expect("writable directory");
         let mut client = self.client("psql");
         self.run(client.args(["-X", "-q", "-v", "ON_ERROR_STOP=1", "-f"]).arg(file));
     }
@@ -182,7 +182,7 @@ impl Databases {
     /// Writes a private file into PostgreSQL's data directory.
     pub fn configure(&self, name: &str, content: &str) {
         let path = self.path("postgres").join(name);
-        std::fs::write(&path, content).expect("the folder is writable");
+        std::fs::write(&path, content).expect("writable directory");
         std::fs::set_permissions(&path, Permissions::from_mode(0o600)).expect("our own file");
         chown(&path, self.is_root.then_some(NOBODY), None).expect("our own file");
     }
@@ -203,7 +203,7 @@ impl Drop for Databases {
         self.stop();
         if std::thread::panicking() {
             let log = std::fs::read_to_string(self.path(LOG));
-            println!("the databases said:\n{}", log.unwrap_or_default());
+            println!("database log:\n{}", log.unwrap_or_default());
         }
     }
 }

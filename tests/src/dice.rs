@@ -27,7 +27,7 @@ impl Dice {
     /// A random element.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         let last = u64::try_from(from.len()).expect("a length fits") - 1;
-        let index = usize::try_from(self.between(0, last)).expect("below a length");
+        let index = usize::try_from(self.between(0, last)).expect("the index fits");
         &from[index]
     }
 

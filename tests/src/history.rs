@@ -39,7 +39,7 @@ pub fn check(initial: &str, operations: &[Operation]) -> Result<(), String> {
     }
     let from = search.furthest.saturating_sub(6);
     let shown: Vec<String> = sorted[from..].iter().take(20).map(|one| describe(one, sorted[0])).collect();
-    Err(format!("no order explains, from {from} on:\n{}", shown.join("\n")))
+    Err(format!("not linearizable, from operation {from}:\n{}", shown.join("\n")))
 }
 
 fn describe(one: &Operation, first: &Operation) -> String {

@@ -28,7 +28,7 @@ impl Kamailio {
     pub fn start(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
         for name in ["proxy.cfg", "tls.cfg"] {
             let from = programs::fixture(&format!("machines/{name}"));
-            std::fs::copy(from, folder.join(name)).expect("a temporary folder");
+            std::fs::copy(from, folder.join(name)).expect("writable directory");
         }
         Self::start_as_written(package, folder, listens)
     }
@@ -37,7 +37,7 @@ impl Kamailio {
     pub fn start_as_written(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
         let modules = "usr/lib/x86_64-linux-gnu/kamailio/modules";
         let program = package.command("usr/sbin/kamailio");
-        let log = File::create(folder.join("log")).expect("a temporary folder");
+        let log = File::create(folder.join("log")).expect("writable directory");
         // Its workers exit with the main process.
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "TERM"])
@@ -51,13 +51,13 @@ impl Kamailio {
             .arg(folder)
             .args(["-DD", "-E", "-m", "512", "-M", "8"])
             .stdin(Stdio::null())
-            .stdout(log.try_clone().expect("a file handle can be copied"))
+            .stdout(log.try_clone().expect("clonable file handle"))
             .stderr(log)
             .spawn()
-            .expect("it was unpacked");
+            .expect("the package is unpacked");
         let kamailio = Self { log: folder.join("log"), child };
         let started = within_time(DEADLINE, || TcpStream::connect(listens).ok());
-        assert!(started.is_some(), "Kamailio does not start: {}", kamailio.log());
+        assert!(started.is_some(), "Kamailio failed to start: {}", kamailio.log());
         kamailio
     }
 

@@ -94,7 +94,7 @@ impl LightTalks {
             talks.register(some);
             talks.connect(some.iter().map(|pair| invite(pair, options)));
         }
-        eventually(DEADLINE, "every end is heard", || {
+        eventually(DEADLINE, "every leg has audio", || {
             std::thread::sleep(Duration::from_millis(200));
             (talks.heard().pauses_ms.len() == 2 * pairs.len()).then_some(())
         });
@@ -108,7 +108,7 @@ impl LightTalks {
         let (tell, finals) = channel();
         let shared = Arc::new(Shared { options, ..Shared::default() });
         let reading = {
-            let socket = socket.try_clone().expect("a socket can be copied");
+            let socket = socket.try_clone().expect("clonable socket");
             let (sound, shared) = (sound.clone(), Arc::clone(&shared));
             std::thread::spawn(move || read(&socket, &tell, &sound, &shared))
         };
@@ -139,7 +139,7 @@ impl LightTalks {
     pub fn heard(&self) -> Heard {
         let (tell, told) = channel();
         let _ = self.sound.send(Order::Report(tell));
-        told.recv().expect("the thread of the sound runs")
+        told.recv().expect("the media thread is running")
     }
 
     /// The number of legs that have received a BYE from the PBX.
@@ -156,7 +156,7 @@ impl LightTalks {
                 login: None,
             }));
         }
-        eventually(DEADLINE, "all called ends are told", || (self.ended() >= self.calls.len()).then_some(()));
+        eventually(DEADLINE, "every callee receives a BYE", || (self.ended() >= self.calls.len()).then_some(()));
     }
 
     fn connect<'l>(&mut self, invites: impl Iterator<Item = Request<'l>>) {
@@ -173,12 +173,12 @@ impl LightTalks {
         let mut open: BTreeMap<String, Request<'l>> = requests.map(|one| (one.message.call_id(), one)).collect();
         let send = |one: &Request<'_>| {
             let sent = self.socket.send_to(&one.message.bytes(), one.server);
-            sent.expect("loopback takes it");
+            sent.expect("loopback send succeeds");
         };
         open.values().for_each(send);
         let (mut answers, began) = (Vec::new(), Instant::now());
         while !open.is_empty() {
-            assert!(began.elapsed() < DEADLINE, "no answer to {:?}", open.keys());
+            assert!(began.elapsed() < DEADLINE, "no response to {:?}", open.keys());
             let Ok(response) = self.finals.recv_timeout(T1) else {
                 open.values().for_each(send);
                 continue;
@@ -197,7 +197,7 @@ impl LightTalks {
                     prove(&mut request.message, &response, login);
                     send(request);
                 }
-                _ => panic!("{} was refused: {response:?}", request.message.start),
+                _ => panic!("{} was rejected: {response:?}", request.message.start),
             }
         }
         answers
@@ -217,7 +217,7 @@ impl Drop for LightTalks {
 /// The SIP receive loop: responds to requests, ACKs final responses to INVITE, and forwards final responses.
 fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, shared: &Shared) {
     let wait = Some(Duration::from_millis(100));
-    socket.set_read_timeout(wait).expect("it is not zero");
+    socket.set_read_timeout(wait).expect("non-zero timeout");
     let (mut answered, mut ended) = (BTreeMap::new(), BTreeSet::new());
     let mut bytes = [0; 8_192];
     while !shared.stop.load(Ordering::Relaxed) {
@@ -320,7 +320,7 @@ fn prove(request: &mut Message, challenge: &Message, login: &Login) {
     let via = via(&request.call_id(), "proved");
     set(request, "Via", via);
     set(request, "CSeq", format!("2 {}", target.0));
-    let proof = proof.expect("the server takes MD5");
+    let proof = proof.expect("the server offers MD5");
     request.headers.push(("Authorization".to_owned(), proof));
 }
 

@@ -39,10 +39,10 @@ impl Lone {
             crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
             return None;
         }
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let machine = Self { folder, name, daemon: None };
         let text = format!("[node]\nid = 1\n[listen]\naddress = \"{OWN}\"\n[log]\nfile = \"log\"\n");
-        std::fs::write(machine.path("node.toml"), text).expect("a temporary folder is writable");
+        std::fs::write(machine.path("node.toml"), text).expect("writable directory");
         Some(machine)
     }
 
@@ -73,7 +73,7 @@ impl Lone {
 
     /// Runs `ip` in the host's namespace.
     pub fn ip(&self, words: &str) {
-        ip(&format!("-n {} {words}", self.name)).expect("the namespace is there");
+        ip(&format!("-n {} {words}", self.name)).expect("the namespace exists");
     }
 
     /// A command on the host, with no client configuration.

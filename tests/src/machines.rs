@@ -56,7 +56,7 @@ impl Lan {
     pub fn make() -> Option<Self> {
         let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
         let made = setup.arg("machines").stderr(Stdio::inherit()).output();
-        let made = made.expect("the repository has it");
+        let made = made.expect("setup.sh runs");
         if !made.status.success() {
             crate::prerequisite::missing("root, debootstrap and systemd-nspawn");
             return None;
@@ -72,7 +72,7 @@ impl Lan {
     /// Boots `image` at 192.0.2.`octet`, without waiting for it. The machine shuts down when the calling thread exits.
     pub fn start(&self, name: &str, system: &str, last: u8) -> Machine {
         let namespace = namespace(name);
-        connect(&namespace, name, last).expect("the network is there");
+        connect(&namespace, name, last).expect("the bridge exists");
         // Without systemd on the host, nothing allocates a cgroup. Each machine still needs its own: if two share one,
         // each removes cgroups in which the other is about to start a service, and that service fails.
         let is_managed = Path::new("/run/systemd/system").exists();
@@ -109,7 +109,7 @@ impl Machine {
     pub fn wait(&mut self) {
         let started = within_time(DEADLINE, || {
             let ended = self.container.try_wait().ok().flatten();
-            assert!(ended.is_none(), "{} ended: {ended:?}", self.name);
+            assert!(ended.is_none(), "{} exited: {ended:?}", self.name);
             self.first = first_process(&self.container)?;
             let (_, said, _) = self.run("systemctl is-system-running");
             (said.trim() == "running").then_some(())
@@ -162,7 +162,7 @@ impl Drop for Machine {
         let pid = Pid::from_raw(i32::try_from(pid).expect("a pid fits"));
         let _ = kill(pid, Signal::SIGKILL);
         if within_time(END_MAX, || self.container.try_wait().ok().flatten()).is_none() {
-            println!("{} does not end: process {}", self.name, self.container.id());
+            println!("{} did not exit: process {}", self.name, self.container.id());
         }
         let namespace = namespace(&self.name);
         for groups in GROUPS {
@@ -176,8 +176,8 @@ impl Drop for Machine {
 fn make_group(name: &str) -> PathBuf {
     let mut folders = GROUPS.iter().map(Path::new);
     let folder = folders.find(|folder| folder.join("cgroup.procs").exists());
-    let group = folder.expect("Linux has control groups").join(name);
-    std::fs::create_dir(&group).expect("root may make control groups");
+    let group = folder.expect("a mounted cgroup hierarchy").join(name);
+    std::fs::create_dir(&group).expect("root can create cgroups");
     group
 }
 

@@ -35,7 +35,7 @@ fn lock(zone: &Mutex<Zone>) -> MutexGuard<'_, Zone> {
 
 fn complete(name: &str) -> Name {
     let name = format!("{name}.");
-    name.parse().expect("a test writes a valid name")
+    name.parse().expect("valid DNS name")
 }
 
 impl NameServer {
@@ -43,7 +43,7 @@ impl NameServer {
     pub fn start(at: SocketAddr) -> Self {
         let socket = UdpSocket::bind(at).expect("the name server's address is free");
         let timeout = socket.set_read_timeout(Some(TICK));
-        timeout.expect("a UDP socket takes a timeout");
+        timeout.expect("non-zero timeout");
         let address = socket.local_addr().expect("a bound socket has an address");
         let zone = Arc::<Mutex<Zone>>::default();
         let own = Arc::clone(&zone);
@@ -59,7 +59,7 @@ impl NameServer {
     /// Sets a name's A and AAAA records, with a TTL in seconds.
     pub fn host(&self, name: &str, ttl: u32, addresses: &[&str]) {
         let addresses =
-            addresses.iter().map(|address| -> IpAddr { address.parse().expect("a test writes a valid address") });
+            addresses.iter().map(|address| -> IpAddr { address.parse().expect("valid IP address") });
         let (four, six): (Vec<IpAddr>, Vec<IpAddr>) = addresses.partition(IpAddr::is_ipv4);
         for (kind, addresses) in [(RecordType::A, four), (RecordType::AAAA, six)] {
             let values = addresses.into_iter().map(RData::from).collect();

@@ -22,7 +22,7 @@ impl Network {
         let _alone = match make() {
             Ok(()) => None,
             Err(why) => {
-                println!("no network of its own for this test ({why}): it waits for its turn");
+                println!("no network namespace for this test ({why}): waiting for the loopback lock");
                 Some(alone())
             }
         };
@@ -37,7 +37,7 @@ fn make() -> Result<(), String> {
     let common = File::open("/proc/thread-self/ns/net").map_err(|error| error.to_string())?;
     unshare(CloneFlags::CLONE_NEWNET).map_err(text)?;
     programs::ip("link set lo up").inspect_err(|_| {
-        setns(&common, CloneFlags::CLONE_NEWNET).expect("a thread may return to where it was");
+        setns(&common, CloneFlags::CLONE_NEWNET).expect("setns back succeeds");
     })
 }
 
@@ -59,6 +59,6 @@ fn turn(name: &str) -> File {
     let file = File::open(&path)
         .or_else(|_| File::create(&path))
         .unwrap_or_else(|error| panic!("cannot open {}: {error}", path.display()));
-    file.lock().expect("a local file system has locks");
+    file.lock().expect("file locking is supported");
     file
 }

@@ -99,7 +99,7 @@ impl Phone {
     /// If a domain is already set.
     pub fn use_domain(&self, domain: &str) {
         let set = self.core.domain.set(domain.to_owned());
-        set.expect("a phone has one domain");
+        set.expect("the domain is set only once");
     }
 
     /// Answers only MD5 challenges, as older phones do. By default the phone answers the first MD5 or SHA-256

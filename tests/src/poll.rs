@@ -15,7 +15,7 @@ const STEP_MAX: Duration = Duration::from_millis(250);
 pub fn eventually<T>(within: Duration, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     match within_time(within, &mut probe) {
         Some(value) => value,
-        None => panic!("not within {} ms: {what}", within.as_millis()),
+        None => panic!("timed out after {} ms: {what}", within.as_millis()),
     }
 }
 

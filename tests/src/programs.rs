@@ -9,10 +9,10 @@ pub fn folder() -> PathBuf {
     if let Some(folder) = std::env::var_os("STROWGER_BIN_DIR") {
         return PathBuf::from(folder);
     }
-    let own = std::env::current_exe().expect("a running program has a path");
-    let deps = own.parent().expect("a program lies in a folder");
+    let own = std::env::current_exe().expect("the current executable has a path");
+    let deps = own.parent().expect("the executable has a parent directory");
     match deps.file_name().and_then(|name| name.to_str()) {
-        Some("deps") => deps.parent().expect("deps lies in the profile folder").to_owned(),
+        Some("deps") => deps.parent().expect("deps has a parent directory").to_owned(),
         _ => deps.to_owned(),
     }
 }
@@ -73,7 +73,7 @@ pub fn ip(words: &str) -> Result<(), String> {
 
 /// The root of the repository.
 pub fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ lies in the repository")
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ is inside the repository")
 }
 
 /// A file of the test crate, such as `sites/basic.toml`.

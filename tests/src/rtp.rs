@@ -108,7 +108,7 @@ impl Audio {
     /// As [`Self::start`]. With a `pump`, that thread sends its own tone, and only the counters `sent`, `received`,
     /// `corrupt` and `last` are maintained.
     pub fn start_with(address: IpAddr, tone_hz: u32, light: Option<&Light>) -> Self {
-        let socket = UdpSocket::bind((address, 0)).expect("loopback has free ports");
+        let socket = UdpSocket::bind((address, 0)).expect("a free port");
         let address = socket.local_addr().expect("bound");
         let shared = Arc::new(Mutex::new(Shared {
             remote: None,
@@ -173,7 +173,7 @@ impl Audio {
     /// Sends these T.38 datagrams, one every 20 ms.
     pub fn send_fax(&self, datagrams: Vec<Vec<u8>>) {
         let mut shared = self.lock();
-        let fax = shared.fax.as_mut().expect("fax was agreed");
+        let fax = shared.fax.as_mut().expect("fax was negotiated");
         fax.waiting.extend(datagrams);
     }
 
@@ -323,7 +323,7 @@ impl Sender {
         let samples: Vec<i16> = samples.collect();
         let mut bytes = vec![0; samples.len()];
         let written = self.encoder.encode_into(&samples, &mut bytes);
-        bytes.truncate(written.expect("two samples to a byte"));
+        bytes.truncate(written.expect("two samples per byte"));
         bytes
     }
 }
@@ -362,7 +362,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
         }
         // A zero timeout would block forever.
         let wait = (due - now).max(Duration::from_millis(1));
-        socket.set_read_timeout(Some(wait)).expect("a UDP socket takes a timeout");
+        socket.set_read_timeout(Some(wait)).expect("non-zero timeout");
         if let Some(arrival) = arrival::receive(socket, &mut buffer) {
             let packet = &buffer[..arrival.length];
             let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
@@ -470,7 +470,7 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
             state.counts.in_g722 += 1;
             let mut samples = vec![0; 2 * payload.len()];
             let decoded = state.decoder.decode_into(payload, &mut samples);
-            decoded.expect("two samples to a byte");
+            decoded.expect("two samples per byte");
             // Test tones are below 4 kHz, so decimating without a filter is safe.
             hear(samples.into_iter().step_by(2).collect(), now, state);
         }
@@ -525,7 +525,7 @@ mod tests {
         let (a, b) = (Audio::start(address, 440), Audio::start(address, 620));
         a.set_remote(Some((address, b.port()).into()));
         b.set_remote(Some((address, a.port()).into()));
-        eventually(DEADLINE, "both hear the other", || (a.hears(620) && b.hears(440)).then_some(()));
+        eventually(DEADLINE, "two-way audio", || (a.hears(620) && b.hears(440)).then_some(()));
         a.dial("42#");
         eventually(Duration::from_secs(3), "the digits arrive once each", || {
             (b.counts().digits == "42#").then_some(())
@@ -546,7 +546,7 @@ mod tests {
             one.agree(&other.description("sendrecv", 2));
             one.set_remote(Some((address, other.port()).into()));
         }
-        eventually(DEADLINE, "both hear the other", || (a.hears(620) && b.hears(440)).then_some(()));
+        eventually(DEADLINE, "two-way audio", || (a.hears(620) && b.hears(440)).then_some(()));
         for counts in [a.counts(), b.counts()] {
             assert_eq!(counts.in_g722, counts.received);
         }
@@ -557,13 +557,13 @@ mod tests {
         let address: IpAddr = "127.0.0.1".parse().expect("an address");
         let audio = Audio::start(address, 440);
         audio.watch_for(1_500);
-        let peer = UdpSocket::bind((address, 0)).expect("loopback has free ports");
+        let peer = UdpSocket::bind((address, 0)).expect("a free port");
         let send = |sequence: u16, hz: u32| {
             let mut packet = vec![0x80, 0];
             packet.extend(sequence.to_be_bytes());
             packet.extend([0; 8]);
             packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(hz, n))));
-            peer.send_to(&packet, (address, audio.port())).expect("loopback takes packets");
+            peer.send_to(&packet, (address, audio.port())).expect("loopback send succeeds");
         };
         let received = |count: u64| {
             eventually(DEADLINE, "the packet arrives", || (audio.counts().received == count).then_some(()));
@@ -571,7 +571,7 @@ mod tests {
         for (count, hz) in [(1, 1_400), (2, 480), (3, 1_600)] {
             send(u16::try_from(count).expect("small"), hz);
             received(count);
-            assert_eq!(audio.watched_at(), None, "{hz} Hz is not looked out for");
+            assert_eq!(audio.watched_at(), None, "{hz} Hz is not the watched tone");
         }
         send(4, 1_500);
         received(4);
@@ -585,14 +585,14 @@ mod tests {
     fn losses_and_new_sources_are_counted() {
         let address: IpAddr = "127.0.0.1".parse().expect("an address");
         let audio = Audio::start(address, 440);
-        let peer = UdpSocket::bind((address, 0)).expect("loopback has free ports");
+        let peer = UdpSocket::bind((address, 0)).expect("a free port");
         for (ssrc, sequence) in [(1u32, 10u16), (1, 11), (1, 15), (2, 900), (2, 901)] {
             let mut packet = vec![0x80, 0];
             packet.extend(sequence.to_be_bytes());
             packet.extend([0; 4]);
             packet.extend(ssrc.to_be_bytes());
             packet.extend([0xFF; 160]);
-            peer.send_to(&packet, (address, audio.port())).expect("loopback takes packets");
+            peer.send_to(&packet, (address, audio.port())).expect("loopback send succeeds");
         }
         let counts =
             eventually(DEADLINE, "five packets arrive", || Some(audio.counts()).filter(|counts| counts.received == 5));

@@ -33,7 +33,7 @@ impl SeaweedFs {
     /// The environment that makes a node archive to this store.
     pub fn environment(folder: &Path) -> Vec<(String, String)> {
         let secret = folder.join("s3.secret");
-        std::fs::write(&secret, SECRET).expect("the folder is writable");
+        std::fs::write(&secret, SECRET).expect("writable directory");
         let keys = [
             ("ENDPOINT", format!("http://{HOST}:8333")),
             ("BUCKET", "calls".to_owned()),
@@ -48,7 +48,7 @@ impl SeaweedFs {
         let identity = json!({"name": "pbx", "actions": ["Read", "Write", "List"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
         let admin = json!({"name": "admin", "actions": ["Admin"], "credentials": [{"accessKey": "admin", "secretKey": SECRET}]});
         std::fs::write(folder.join("s3.json"), json!({ "identities": [identity, admin] }).to_string())
-            .expect("the folder is writable");
+            .expect("writable directory");
         let mut server = Command::new(program);
         server.current_dir(folder).args(["-logdir=.", "server", "-ip", HOST, "-dir=.", "-s3", "-s3.config=s3.json"]);
         server.args([

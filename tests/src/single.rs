@@ -20,7 +20,7 @@ pub struct Single {
 impl Single {
     /// Initialises the cluster and starts its node. `tenant` is appended to the site's `[tenant]` table.
     pub fn found(tenant: &str) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let file = node_file(&folder.path().join("n1"), 1);
         timed(&mut strowgerd(&["init", "--name", "large"], &file));
         let node = Self { daemon: Some(Daemon::run(&file, 1)), file, folder };
@@ -41,12 +41,12 @@ impl Single {
 
     /// The directory of its node file, data and log.
     pub fn home(&self) -> &Path {
-        self.file.parent().expect("a file lies in a folder")
+        self.file.parent().expect("the node file has a parent directory")
     }
 
     /// The running node.
     pub fn daemon(&self) -> &Daemon {
-        self.daemon.as_ref().expect("it has not been ended")
+        self.daemon.as_ref().expect("the node is running")
     }
 
     /// A CLI command for this node.

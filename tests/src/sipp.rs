@@ -155,7 +155,7 @@ impl Sipp {
 
     /// Starts the run.
     pub fn start(&self) -> Running {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let mut command = Command::new("sipp");
         command
             .current_dir(folder.path())
@@ -183,7 +183,7 @@ impl Sipp {
         }
         if !self.rows.is_empty() {
             let text = format!("SEQUENTIAL\n{}\n", self.rows.join("\n"));
-            std::fs::write(folder.path().join("rows"), text).expect("a temporary folder");
+            std::fs::write(folder.path().join("rows"), text).expect("writable directory");
             command.args(["-inf", "rows"]);
         }
         if let Some(remote) = self.remote {

@@ -58,7 +58,7 @@ impl Softphones {
     pub fn install() -> Option<Self> {
         let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
         let installed = setup.arg("transfers").stderr(Stdio::inherit()).output();
-        let installed = installed.expect("the repository has it");
+        let installed = installed.expect("setup.sh runs");
         if !installed.status.success() {
             crate::prerequisite::missing("Linphone and PJSIP");
             return None;
@@ -71,9 +71,9 @@ impl Softphones {
     pub fn linphone(&self, line: &Line<'_>) -> Softphone {
         let folder = folder(line);
         let path = |name: &str| folder.path().join(name);
-        std::fs::write(path("settings"), linphone_settings(line)).expect("a temporary folder");
+        std::fs::write(path("settings"), linphone_settings(line)).expect("writable directory");
         // linphone does not create its database directory.
-        std::fs::create_dir_all(path(".local/share/linphone")).expect("a temporary folder");
+        std::fs::create_dir_all(path(".local/share/linphone")).expect("writable directory");
         let mut command = mortal(OsStr::new("linphonec"));
         command
             .arg("-c")
@@ -108,10 +108,10 @@ impl Softphones {
 
 impl Softphone {
     fn start(command: &mut Command, folder: TempDir) -> Self {
-        let log = File::create(folder.path().join("log")).expect("a temporary folder");
+        let log = File::create(folder.path().join("log")).expect("writable directory");
         let child = command
             .stdin(Stdio::piped())
-            .stdout(log.try_clone().expect("a file handle can be copied"))
+            .stdout(log.try_clone().expect("clonable file handle"))
             .stderr(log)
             .spawn()
             .expect("installed by packaging/setup.sh");
@@ -120,9 +120,9 @@ impl Softphone {
 
     /// Sends a console command.
     pub fn command(&mut self, line: &str) {
-        let input = self.child.stdin.as_mut().expect("piped at the start");
+        let input = self.child.stdin.as_mut().expect("stdin is piped");
         let typed = input.write_all(format!("{line}\n").as_bytes());
-        typed.expect("the phone runs and reads");
+        typed.expect("the phone is running");
     }
 
     /// Calls a URI.
@@ -133,7 +133,7 @@ impl Softphone {
     /// Answers the ringing call.
     pub fn answer(&mut self) {
         let [.., rings] = self.in_phase(Phase::Ringing)[..] else {
-            panic!("nothing rings here: {}", self.log());
+            panic!("no ringing call: {}", self.log());
         };
         self.command(&format!("answer {rings}"));
     }
@@ -152,7 +152,7 @@ impl Softphone {
     /// Completes an attended transfer between the two connected calls.
     pub fn connect(&mut self) {
         let [first, second] = self.in_phase(Phase::Up)[..] else {
-            panic!("there are not two talks: {}", self.log());
+            panic!("expected two connected calls: {}", self.log());
         };
         self.command(&format!("transfer {first} --to-call {second}"));
     }
@@ -186,7 +186,7 @@ impl Softphone {
     /// The ID of the newest connected call.
     fn talk(&self) -> u32 {
         let talks = self.in_phase(Phase::Up).pop();
-        talks.unwrap_or_else(|| panic!("nobody talks here: {}", self.log()))
+        talks.unwrap_or_else(|| panic!("no connected call: {}", self.log()))
     }
 
     /// The IDs of the calls in this phase, oldest first.
@@ -216,7 +216,7 @@ fn mortal(program: &OsStr) -> Command {
 
 /// A temporary directory with the phone's tone file.
 fn folder(line: &Line<'_>) -> TempDir {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     tone::write_wav(&folder.path().join("tone.wav"), line.tone_hz, TONE_S);
     folder
 }

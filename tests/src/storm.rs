@@ -58,10 +58,10 @@ impl Storm {
     /// # Panics
     /// If a phone cannot register.
     pub fn begin(servers: &[SocketAddr], logins: &[Login], authority: Option<&Path>) -> Self {
-        let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("the system tells it");
-        setrlimit(Resource::RLIMIT_NOFILE, most, most).expect("as far as the system allows");
+        let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).expect("getrlimit succeeds");
+        setrlimit(Resource::RLIMIT_NOFILE, most, most).expect("the soft limit can be raised");
         let runtime =
-            Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("threads can be started");
+            Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("Tokio runtime");
         let connector = authority.map(connector);
         let phones: Vec<(SocketAddr, Login)> = servers.iter().copied().cycle().zip(logins.iter().cloned()).collect();
         let storming = storm(phones, connector);
@@ -77,7 +77,7 @@ async fn storm(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>
         let connector = connector.clone();
         registering.spawn(async move {
             let registered = timeout(PATIENCE, register(server, &login, connector)).await;
-            let (line, refused) = registered.unwrap_or_else(|_| panic!("{} gives up", login.name));
+            let (line, refused) = registered.unwrap_or_else(|_| panic!("{} did not register in time", login.name));
             (began.elapsed().as_secs_f64(), refused, line)
         });
     }
@@ -94,11 +94,11 @@ async fn storm(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>
 /// A TLS connector that trusts only this CA.
 fn connector(authority: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
-    let certificate = CertificateDer::from_pem_file(authority).expect("the exchange has written it");
-    roots.add(certificate).expect("it is an authority");
+    let certificate = CertificateDer::from_pem_file(authority).expect("readable CA certificate");
+    roots.add(certificate).expect("valid CA certificate");
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
-        .expect("the provider has them")
+        .expect("supported TLS versions")
         .with_root_certificates(roots)
         .with_no_client_auth();
     TlsConnector::from(Arc::new(config))
@@ -161,7 +161,7 @@ impl Line {
             Some(challenge) => {
                 let asked = ("REGISTER", uri.as_str());
                 let proof = authorization(challenge, &[Algorithm::Md5], asked, login.pair());
-                let proof = proof.expect("it asks for MD5");
+                let proof = proof.expect("an MD5 challenge");
                 let second = request(own, &uri, login).with("Authorization", proof);
                 self.ask(&second).await.ok_or(Again::Lost)?
             }
@@ -174,7 +174,7 @@ impl Line {
                 let after = after.and_then(|text| text.trim().parse().ok());
                 Err(Again::Told(Duration::from_secs(after.unwrap_or(1))))
             }
-            _ => panic!("{} is answered {}", login.name, answer.start),
+            _ => panic!("{} got {}", login.name, answer.start),
         }
     }
 

@@ -124,7 +124,7 @@ mod tests {
         let late = [(1, 0, 0, true), (2, 95, 20, false), (3, 96, 40, false)];
         assert_eq!(counts(&late), [1, 0, 0, 1]);
         let first_late = [(1, 50, 0, true), (2, 50, 20, false), (3, 135, 40, false)];
-        assert_eq!(counts(&first_late), [1, 0, 0, 1], "the second sets the pace");
+        assert_eq!(counts(&first_late), [1, 0, 0, 1], "the second packet is the timing reference");
         let lost = [(1, 0, 0, true), (3, 40, 40, false), (4, 60, 60, false)];
         assert_eq!(counts(&lost), [1, 1, 0, 0]);
         let swapped = [(1, 0, 0, true), (3, 40, 40, false), (2, 41, 20, false)];

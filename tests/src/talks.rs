@@ -44,9 +44,9 @@ impl Talks {
             assert!(call.answered(DEADLINE), "{:?}", call.view());
         }
         ends.extend(device.calls());
-        assert_eq!(ends.len(), 2 * calls, "each call has two ends");
+        assert_eq!(ends.len(), 2 * calls, "each call has two legs");
         for end in &ends {
-            end.wait(DEADLINE, |_| end.audio().counts().received > 50).expect("everybody is heard");
+            end.wait(DEADLINE, |_| end.audio().counts().received > 50).expect("every leg has audio");
         }
         ends.iter().for_each(|end| end.audio().reset());
         Self { calls, ends, _callers: callers, _device: device }
@@ -59,8 +59,8 @@ impl Talks {
             let last = end.audio().counts().last;
             end.view().ended.is_none() && last.is_some_and(|last| last.elapsed() < HEARD)
         };
-        let one = callers.iter().find(talks).expect("a caller talks");
-        let other = called.iter().find(talks).expect("and somebody is called");
+        let one = callers.iter().find(talks).expect("an active caller");
+        let other = called.iter().find(talks).expect("an active callee");
         (one, other)
     }
 
@@ -82,14 +82,14 @@ impl Talks {
         let (callers, called) = self.ends.split_at(self.calls);
         callers.iter().step_by(2).for_each(Call::hang_up);
         let told = callers.iter().step_by(2).count();
-        eventually(DEADLINE, "half of the called are told", || {
+        eventually(DEADLINE, "half of the callees receive a BYE", || {
             let ended = called.iter().filter(|end| end.view().ended.is_some());
             (ended.count() == told).then_some(())
         });
         let left = called.iter().filter(|end| end.view().ended.is_none());
         left.for_each(Call::hang_up);
         for end in &self.ends {
-            end.ended(DEADLINE).expect("every end is told");
+            end.ended(DEADLINE).expect("every leg ends");
         }
     }
 }

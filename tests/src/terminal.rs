@@ -21,9 +21,9 @@ impl Terminal {
     /// Runs `command` on a screen of `rows` by `columns`.
     pub fn start(command: &Command, rows: u16, columns: u16) -> Self {
         let size = Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
-        let pair = openpty(Some(&size), None).expect("the machine has pseudo terminals");
+        let pair = openpty(Some(&size), None).expect("openpty succeeds");
         let inner = File::from(pair.slave);
-        let handle = || inner.try_clone().expect("a file handle can be copied");
+        let handle = || inner.try_clone().expect("clonable file handle");
         // `setsid --ctty` makes the pty the program's controlling terminal.
         let mut wrapped = Command::new("setsid");
         wrapped.args(["--ctty", "--wait"]).arg(command.get_program()).args(command.get_args());
@@ -40,10 +40,10 @@ impl Terminal {
             .stdout(handle())
             .stderr(handle())
             .spawn()
-            .expect("setsid is part of every Debian");
+            .expect("setsid is installed");
         drop(inner);
         let keys = File::from(pair.master);
-        let mut output = keys.try_clone().expect("a file handle can be copied");
+        let mut output = keys.try_clone().expect("clonable file handle");
         let screen = Arc::new(Mutex::new(vt100::Parser::new(rows, columns, 0)));
         let own = Arc::clone(&screen);
         std::thread::spawn(move || {

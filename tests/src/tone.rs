@@ -20,11 +20,11 @@ pub fn sample(hz: u32, n: u64) -> i16 {
 pub fn write_wav(path: &Path, hz: u32, seconds: u32) {
     let spec =
         hound::WavSpec { channels: 1, sample_rate: RATE, bits_per_sample: 16, sample_format: hound::SampleFormat::Int };
-    let mut writer = hound::WavWriter::create(path, spec).expect("the folder is writable");
+    let mut writer = hound::WavWriter::create(path, spec).expect("writable directory");
     for n in 0..u64::from(RATE * seconds) {
-        writer.write_sample(sample(hz, n)).expect("the disk takes a short file");
+        writer.write_sample(sample(hz, n)).expect("WAV write succeeds");
     }
-    writer.finalize().expect("the disk takes a short file");
+    writer.finalize().expect("WAV write succeeds");
 }
 
 /// Reads a 16-bit WAV file, downmixed to mono, and returns its rate and samples. A file still being written has no
@@ -138,7 +138,7 @@ mod tests {
             ((whole.iter().sum::<f64>() + bent(n)) / 4.0) as i16
         };
         let samples: Vec<i16> = (0..3_200).map(mix).collect();
-        assert!(share(&samples, RATE, 1_330) < 0.05, "it is another tone");
+        assert!(share(&samples, RATE, 1_330) < 0.05, "one long window misses the shifted tone");
         for hz in [620, 880, 1_040, 1_330] {
             let share = share_of_bent(&samples, RATE, hz);
             assert!((0.18..0.32).contains(&share), "{share} at {hz} Hz");
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_wav_file_keeps_its_tone() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let path = folder.path().join("tone.wav");
         write_wav(&path, 520, 1);
         let (rate, samples) = read_wav(&path).expect("just written");

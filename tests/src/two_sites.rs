@@ -178,7 +178,7 @@ impl TwoSites {
 
     /// Restarts leaders until this building is elected, and waits until every address is in its preferred zone.
     fn elect(&mut self, building: u8) {
-        eventually(2 * DEADLINE, "the building leads", || {
+        eventually(2 * DEADLINE, "the building is the leader", || {
             let nodes = self.api().list("/v1/nodes")?;
             let votes = |role: &str| ["leader", "voter"].contains(&role);
             nodes.iter().all(|node| node["state"] == "up" && node["role"].as_str().is_some_and(votes)).then_some(())?;

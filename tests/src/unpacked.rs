@@ -26,7 +26,7 @@ impl Unpacked {
         let mut unpack = Command::new(programs::repository().join("packaging/dev/unpack.sh"));
         unpack.arg(package).args(release);
         let unpacked = unpack.stderr(Stdio::inherit()).output();
-        let unpacked = unpacked.expect("the repository has it");
+        let unpacked = unpacked.expect("unpack.sh runs");
         if !unpacked.status.success() {
             crate::prerequisite::missing(format!("the Debian package {package}"));
             return None;

@@ -5,13 +5,13 @@ use std::fmt::Display;
 
 /// The CPU time of all its threads, in ms, at the kernel's 10 ms resolution.
 pub fn cpu_ms(process: impl Display) -> f64 {
-    cpu_ms_if_running(process, false).expect("the process runs")
+    cpu_ms_if_running(process, false).expect("the process is running")
 }
 
 /// The CPU time of all processes and kernel threads, in ms. Exited processes count through their parents. It is not
 /// derived from idle time, which some virtual machines only sample.
 pub fn machine_cpu_ms() -> f64 {
-    let all = std::fs::read_dir("/proc").expect("Linux has it").flatten();
+    let all = std::fs::read_dir("/proc").expect("procfs is mounted").flatten();
     let numbers = all.filter_map(|one| one.file_name().to_str()?.parse::<u32>().ok());
     numbers.filter_map(|pid| cpu_ms_if_running(pid, true)).sum()
 }
@@ -28,18 +28,18 @@ fn cpu_ms_if_running(process: impl Display, with_children: bool) -> Option<f64> 
 /// Its resident memory, in KiB.
 pub fn resident_kib(process: impl Display) -> f64 {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"));
-    field(&status.expect("the process runs"), "VmRSS:").expect("the kernel tells")
+    field(&status.expect("the process is running"), "VmRSS:").expect("VmRSS is reported")
 }
 
 /// Its proportional set size in MiB, which counts shared pages once across processes.
 pub fn proportional_mib(process: impl Display) -> f64 {
     let maps = std::fs::read_to_string(format!("/proc/{process}/smaps_rollup"));
-    field(&maps.expect("the process runs"), "Pss:").expect("Linux reports it") / 1_024.0
+    field(&maps.expect("the process is running"), "Pss:").expect("Pss is reported") / 1_024.0
 }
 
 /// Its context switches so far, by thread ID.
 pub fn switches(process: impl Display) -> BTreeMap<String, f64> {
-    let threads = std::fs::read_dir(format!("/proc/{process}/task")).expect("the process runs");
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).expect("the process is running");
     let of_thread = |thread: std::fs::DirEntry| {
         let status = std::fs::read_to_string(thread.path().join("status")).ok()?;
         let sum = field(&status, "voluntary_ctxt_switches:")? + field(&status, "nonvoluntary_ctxt_switches:")?;
@@ -59,7 +59,7 @@ pub struct Descriptors {
 
 /// Counts its open descriptors.
 pub fn descriptors(process: impl Display) -> Descriptors {
-    let open = std::fs::read_dir(format!("/proc/{process}/fd")).expect("the process runs");
+    let open = std::fs::read_dir(format!("/proc/{process}/fd")).expect("the process is running");
     let targets = open.flatten().filter_map(|one| one.path().read_link().ok());
     let (files, others): (Vec<_>, Vec<_>) = targets.partition(|target| target.starts_with("/"));
     Descriptors { files: files.len(), others: others.len() }

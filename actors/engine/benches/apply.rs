@@ -56,10 +56,10 @@ fn row_bytes() {
     let mut world = centre(5);
     world.invite_at(1, "1001", "4009");
     let call = world.arrived[0];
-    println!("CallRow, offered:  {:>5} bytes, checkpoints left out", encode_row(&world.row(call)).len());
+    println!("CallRow, offered:  {:>5} bytes, excluding checkpoints", encode_row(&world.row(call)).len());
     let (near, far) = (world.caller_leg(call), world.far_leg(call));
     world.observe(call, vec![answered(near), answered(far)]);
-    println!("CallRow, bridged:  {:>5} bytes, checkpoints left out", encode_row(&world.row(call)).len());
+    println!("CallRow, bridged:  {:>5} bytes, excluding checkpoints", encode_row(&world.row(call)).len());
     world.observe(call, vec![ended(near, Cause::NORMAL), ended(far, Cause::NORMAL)]);
     println!("CdrRow:            {:>5} bytes", encode_row(&world.cdr(call)).len());
 }
@@ -118,7 +118,7 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
             return;
         };
         let legs: Vec<_> = world.row(call).legs.iter().map(|leg| leg.id).collect();
-        assert_eq!(legs.len(), 2, "offered at once");
+        assert_eq!(legs.len(), 2, "offered immediately");
         let gone = legs.iter().map(|leg| ended(*leg, Cause::CANCELLED));
         let gone: Vec<Observation> = gone.collect();
         let begun = Instant::now();
@@ -135,7 +135,7 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     println!("AgentRow: {:>5} bytes", agent.map_or(0, |row| row.len()));
     if let Some(call) = world.arrived.first() {
         let bytes = encode_row(&world.row(*call)).len();
-        println!("CallRow, waiting:  {bytes:>5} bytes, checkpoints left out");
+        println!("CallRow, waiting:  {bytes:>5} bytes, excluding checkpoints");
     }
 }
 
@@ -151,7 +151,7 @@ fn lives(bench: &mut Criterion) {
         let mut world = centre(agents);
         let rows = world.copy.rows.clone();
         let entries = life(&mut world);
-        bench.bench_function(&format!("life of a queued call, {agents} agents"), |bench| {
+        bench.bench_function(&format!("queued call lifecycle, {agents} agents"), |bench| {
             let begin = || Copy::restored(&rows);
             let whole = |mut copy: Copy| {
                 for (meta, batch) in &entries {
@@ -168,7 +168,7 @@ fn lives(bench: &mut Criterion) {
     }];
     let mut world = centre(50);
     let mut index = world.index;
-    bench.bench_function("a tick with nothing due", |bench| {
+    bench.bench_function("idle tick", |bench| {
         bench.iter(|| {
             index += 1;
             let stamp_ms = world.now;

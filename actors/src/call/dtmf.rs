@@ -187,7 +187,7 @@ mod tests {
         let mut dialled = Vec::new();
         for (pause_s, key) in keys {
             now += Duration::from_secs(*pause_s);
-            let key = DtmfDigit::parse(*key).expect("a key");
+            let key = DtmfDigit::parse(*key).expect("a DTMF digit");
             dialled.extend(typed.take(LegId(1), key, meaning, now));
         }
         dialled
@@ -224,7 +224,7 @@ mod tests {
         let mut typed = DigitBuffer::default();
         let keys = [(0, '1'), (1, '0'), (0, '0'), (1, '3'), (1, '#'), (0, '#')];
         let dialled = press(&mut typed, &keys, &InCallDtmfMode::Number);
-        assert_eq!(dialled, ["1003", ""], "an empty number takes the caller back");
+        assert_eq!(dialled, ["1003", ""], "an empty number retrieves the held caller");
         let endless = [(0, '7'); 100];
         assert!(press(&mut typed, &endless, &InCallDtmfMode::Number).is_empty());
         assert_eq!(typed.keys.len(), limits::DIALLED_MAX);

@@ -107,7 +107,7 @@ mod tests {
         }
         health.observe(rejected(5), now);
         assert_eq!(health.rejection_alarm(), Some(Alarm::TrunkRejects("403 Account closed".to_owned())));
-        let expiry = health.expire(now).expect("it expires");
+        let expiry = health.expire(now).expect("an expiry time");
         assert_eq!((health.expire(expiry), health.rejection_alarm()), (None, None));
     }
 

@@ -18,7 +18,7 @@ impl State {
                 AgentActivity::Idle | AgentActivity::WrapUp(_) => continue,
             };
             let Some(row) = self.calls.get(call) else {
-                broken.push(format!("agent {} is at {call}, which is over", agent.id));
+                broken.push(format!("agent {} is assigned to {call}, which has ended", agent.id));
                 continue;
             };
             let at_him = row
@@ -27,10 +27,10 @@ impl State {
                 .any(|leg| leg.is_live() && leg.role == strowger_model::call::LegRole::Agent(agent.id.clone()));
             let dials = matches!(row.stage, Stage::Dialling { .. });
             if !at_him && !dials {
-                broken.push(format!("agent {} is at {call} without a leg", agent.id));
+                broken.push(format!("agent {} is assigned to {call} without a leg", agent.id));
             }
             if !offered && row.is_waiting() && !row.was_transferred_by(&agent.id) {
-                broken.push(format!("agent {} talks to {call}, which waits", agent.id));
+                broken.push(format!("agent {} is connected to {call}, which is still queued", agent.id));
             }
         }
         broken.extend(self.check_stats());
@@ -50,32 +50,32 @@ impl State {
                 broken.push(format!("{} has no live leg", call.id));
             }
             if let Some(who) = call.stage.view().missing_party(call) {
-                broken.push(format!("{} goes on without its {who}", call.id));
+                broken.push(format!("{} continues without its {who}", call.id));
             }
             let is_leaving = |leg: &strowger_model::call::LegRow| !leg.is_live() || leg.has_answered_late();
             if call.recorded && !(call.stage == Stage::Clearing && call.legs.iter().all(is_leaving)) {
-                broken.push(format!("{} is recorded and goes on", call.id));
+                broken.push(format!("{} is still active after its CDR was written", call.id));
             }
             if matches!(call.stage, Stage::Waiting) != self.queue_position(call).is_some() {
-                broken.push(format!("{} waits without a place", call.id));
+                broken.push(format!("{} has a stage that does not match its queue position", call.id));
             }
         }
         for row in self.addresses.values() {
             if row.holder.is_some_and(|holder| row.barred.contains_key(&holder)) {
-                broken.push(format!("{} is held by a node that cannot", row.address));
+                broken.push(format!("{} is held by a barred node", row.address));
             }
             if let Some(lead) = row.follows
                 && row.holder.is_some()
                 && row.holder != self.holder(lead)
             {
-                broken.push(format!("{} is not where {lead} is", row.address));
+                broken.push(format!("{} is not on the same node as its lead {lead}", row.address));
             }
         }
         self.check_channels(&mut broken);
         self.check_outbound_calls(&mut broken);
         self.check_bills(&mut broken);
         if self.watched != self.build_watcher_index() {
-            broken.push(String::from("the watched extensions differ from the rows"));
+            broken.push(String::from("the watcher index differs from the rows"));
         }
         self.check_indexes(&mut broken);
         self.check_saved_positions(&mut broken);
@@ -113,17 +113,17 @@ impl State {
                 _ => false,
             };
             if !kept {
-                broken.push(format!("callback {} has no call of its own", row.id));
+                broken.push(format!("callback {} has no matching call", row.id));
             }
         }
         for row in self.messages.values().filter(|row| row.is_unscreened) {
             let deadline = strowger_model::deadline::Deadline::Voicemail(row.id);
             if !self.deadlines.iter().any(|(_, due)| *due == deadline) {
-                broken.push(format!("unscreened voicemail {} has no deadline", row.id));
+                broken.push(format!("voicemail {} awaits its silence check but has no deadline", row.id));
             }
         }
         if self.callback_index != CallbackIndex::from_rows(self.callbacks.values()) {
-            broken.push(String::from("the callbacks of queues differ from the rows"));
+            broken.push(String::from("the callback index differs from the rows"));
         }
         for call in self.calls.values() {
             let origin = call.callback.and_then(|origin| self.callbacks.get(&origin));
@@ -140,7 +140,7 @@ impl State {
                 _ => (false, false),
             };
             if (begun || offering) != own || begun && call.attempt == 0 {
-                broken.push(format!("{} dials for no callback", call.id));
+                broken.push(format!("{} is dialling without a matching callback", call.id));
             }
             let customers =
                 call.legs.iter().filter(|leg| matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..)));
@@ -161,13 +161,13 @@ impl State {
                 broken.push(format!("{} is offered to several agents", call.id));
             }
             if !visit.offers.is_empty() && !call.is_waiting() {
-                broken.push(format!("{} is offered and does not wait", call.id));
+                broken.push(format!("{} is offered but not waiting", call.id));
             }
             for offer in &visit.offers {
                 let key = (call.tenant.clone(), offer.agent.clone());
                 let agent = self.agents.get(&key);
                 if !agent.is_some_and(|agent| agent.activity == AgentActivity::Offered(call.id)) {
-                    broken.push(format!("{} is not at {}", offer.agent, call.id));
+                    broken.push(format!("agent {} is not in the offered state for {}", offer.agent, call.id));
                 }
             }
         }
@@ -195,7 +195,7 @@ impl State {
             }
             let out = agent.shown == AgentState::SignedOut;
             if out == agent.at_work_since.is_some() {
-                broken.push(format!("agent {} is at work and signed out", agent.id));
+                broken.push(format!("agent {} has an inconsistent sign-in state", agent.id));
             }
         }
     }

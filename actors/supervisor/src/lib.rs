@@ -176,13 +176,13 @@ mod tests {
         spawn_consumer("blf", &output, queue, |output, mut queue| async move {
             while let Some(is_valid) = queue.recv().await {
                 assert!(is_valid);
-                output.send(()).expect("the test listens");
+                output.send(()).expect("open receiver");
             }
         });
         let health = || (tasks()["blf"].recovers_at().is_some(), tasks()["blf"].is_down());
         for (panics, is_down) in [(1, false), (DOWN_AFTER - 1, true)] {
             (0..=panics).for_each(|index| input.send(index == panics).expect("the queue survives"));
-            handled.recv().await.expect("it was restarted");
+            handled.recv().await.expect("the task was restarted");
             assert_eq!(health(), (true, is_down));
         }
         tokio::time::sleep(STABLE).await;
@@ -199,7 +199,7 @@ mod tests {
         let work = move || {
             count += 1;
             assert!(count > 1);
-            output.send(count).expect("the test listens");
+            output.send(count).expect("open receiver");
         };
         run_blocking("reader", work.clone());
         assert_eq!(starts.try_recv(), Ok(2));

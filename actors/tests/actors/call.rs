@@ -45,7 +45,7 @@ struct Exchange {
 
 impl Exchange {
     fn commit(&self, command: Vec<u8>) -> Vec<u8> {
-        let mut guard = self.copy.lock().expect("no test panics while it holds this");
+        let mut guard = self.copy.lock().expect("lock not poisoned");
         let (copy, index) = &mut *guard;
         *index += 1;
         let request = RequestId { node: 1, incarnation: 1, sequence: *index };
@@ -55,12 +55,12 @@ impl Exchange {
     }
 
     fn state(&self) -> SharedState {
-        let guard = self.copy.lock().expect("no test panics while it holds this");
+        let guard = self.copy.lock().expect("lock not poisoned");
         guard.0.state.clone()
     }
 
     fn records(&self) -> Vec<CdrRow> {
-        let guard = self.copy.lock().expect("no test panics while it holds this");
+        let guard = self.copy.lock().expect("lock not poisoned");
         let rows = guard.0.rows.scan(Table::Cdr, &[], None, 10);
         rows.iter().filter_map(|(_, value)| decode_row(value)).collect()
     }
@@ -112,7 +112,7 @@ impl Bench {
             node: NodeId(1),
         };
         let call_registry =
-            CallRegistry::start(NodeId(1), context).await.expect("an actor system without a name clash starts");
+            CallRegistry::start(NodeId(1), context).await.expect("the call registry starts");
         let bench = Self { exchange, call_registry, told, limiter: CallLimiter::new(4), received_at: None };
         bench.begin_life(1);
         bench.commit(&Command::SiteApply(SiteApply {
@@ -128,13 +128,13 @@ impl Bench {
     fn commit(&self, command: &Command) -> Reply {
         let encoded = strowger_model::command::codec::encode_command(command);
         let reply = self.exchange.commit(encoded);
-        strowger_model::command::codec::decode_reply(&reply).expect("a reply of this version")
+        strowger_model::command::codec::decode_reply(&reply).expect("decodable reply")
     }
 
     /// A call from extension 1001, with an actor.
     async fn call(&self, to: &str) -> (CallId, LegId) {
         let (call, leg) = self.arrive(to);
-        let permit = self.limiter.try_acquire().expect("there is room");
+        let permit = self.limiter.try_acquire().expect("a free permit");
         self.call_registry.admit(call, leg, permit).await;
         (call, leg)
     }
@@ -243,7 +243,7 @@ impl Bench {
         while seen.len() < wanted.len() {
             let next = tokio::time::timeout(Duration::from_secs(10), self.told.recv()).await;
             let next = next.ok().flatten().unwrap_or_else(|| {
-                panic!("of {wanted:?} only {seen:?} were asked");
+                panic!("expected {wanted:?}, got only {seen:?}");
             });
             if !told::is_common(&next) || wanted.contains(&next.as_str()) {
                 seen.push(next);
@@ -258,7 +258,7 @@ impl Bench {
     /// Entries committed so far.
     fn commits(&self) -> u64 {
         let guard = self.exchange.copy.lock();
-        guard.expect("no test panics while it holds this").1
+        guard.expect("lock not poisoned").1
     }
 
     /// Waits until the call's end is committed.
@@ -349,7 +349,7 @@ async fn bye_is_answered_only_after_end_is_committed() {
     bench.expect(&wanted.each_ref().map(String::as_str)).await;
     // Long enough for the proposal to have failed more than once.
     tokio::time::sleep(strowger_actors::limits::RETRY * 3).await;
-    assert!(bench.told.try_recv().is_err(), "his end is not committed");
+    assert!(bench.told.try_recv().is_err(), "the BYE was answered before its commit");
     bench.exchange.cut_off.store(false, Ordering::Release);
     bench.expect(&[&format!("{KNOWN} {c}")]).await;
 }
@@ -443,7 +443,7 @@ async fn legs_of_call_lost_with_node_are_dropped_silently() {
     let let_go = [caller, far].map(|leg| format!("forget {}", leg.n()));
     bench.expect(&let_go.each_ref().map(String::as_str)).await;
     let left: Vec<LegId> = bench.exchange.state().read().orphaned_legs.keys().copied().collect();
-    assert_eq!(left, [caller, far], "the state has them ended");
+    assert_eq!(left, [caller, far], "the legs are ended as orphans");
     let records = bench.exchange.records();
     assert_eq!(records.len(), 1);
     assert_eq!(records[0].disposition, Disposition::NodeLost);
@@ -457,7 +457,7 @@ async fn caller_is_refused_when_call_ends_before_actor_looks() {
     bench.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action: Action::Hangup { call } });
     bench.commit(&Command::NodeDown { node: NodeId(1), incarnation: 1 });
     assert_eq!(bench.exchange.state().read().holder(address), None);
-    let permit = bench.limiter.try_acquire().expect("no call is there");
+    let permit = bench.limiter.try_acquire().expect("a free permit");
     bench.call_registry.admit(call, caller, permit).await;
     bench.expect(&[&format!("end {} 200", caller.n())]).await;
     bench.event(call, caller, ended(Cause::NORMAL));
@@ -518,7 +518,7 @@ async fn unannounced_incarnation_resumes_no_older_call() {
     // Entries still to come may give the second incarnation's calls to another node.
     wakes.wake(vec![Wake::Call(call)]);
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert!(!bench.call_registry.contains(call), "sweeps have passed it by");
+    assert!(!bench.call_registry.contains(call), "sweeps skip the call");
     bench.begin_life(3);
     wakes.wake(vec![Wake::Call(call)]);
     let far = bench.far_leg(call);
@@ -553,7 +553,7 @@ async fn former_owner_repeats_leg_end_until_committed() {
         }
     };
     let again = tokio::time::timeout(Duration::from_secs(10), again).await;
-    again.expect("what he saw is proposed again");
+    again.expect("the observation is proposed again");
     bench.exchange.cut_off.store(false, Ordering::Release);
     let clearing = [format!("hear {c} silence"), format!("end {f} 200"), format!("hear {f} silence")];
     bench.expect(&clearing.each_ref().map(String::as_str)).await;
@@ -594,7 +594,7 @@ async fn phones_are_cancelled_before_callers_end_is_committed() {
     }
     let state = bench.exchange.state();
     let dialog = state.read().calls[&call].leg(far).map(|leg| leg.checkpoint.clone());
-    assert_eq!(dialog, Some(Some(vec![1])), "an heir can end her leg");
+    assert_eq!(dialog, Some(Some(vec![1])), "a new owner could end the leg");
     bench.event(call, far, ended(Cause::NORMAL));
     bench.expect(&[&format!("forget {f}")]).await;
     bench.over(call).await;
@@ -611,7 +611,7 @@ async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
         let mut told = site::site();
         let blob = BlobId([8; 32]);
         let spec = told.queues.get_mut(&QueueName::from("support"));
-        spec.expect("the site has it").agent_announcement = Some(blob);
+        spec.expect("configured queue").agent_announcement = Some(blob);
         let mut bench = Bench::with(told).await;
         let (call, caller, far) = bench.queued().await;
         let (c, f) = (caller.n(), far.n());
@@ -621,7 +621,7 @@ async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
         bench.event(call, caller, LegEvent::Played(Audio::Prompt(BlobId([1; 32]))));
         bench.expect(&[&format!("hear {c} music")]).await;
         let before = bench.commits();
-        let key = DtmfDigit::parse('#').expect("a key");
+        let key = DtmfDigit::parse('#').expect("valid DTMF digit");
         let over = if by_key { LegEvent::Key(key) } else { LegEvent::Played(Audio::Whisper(blob)) };
         bench.event(call, far, over);
         bench.expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")]).await;

@@ -19,7 +19,7 @@ struct Log(Mutex<(Copy, u64)>);
 
 impl Log {
     fn commit(&self, command: Vec<u8>) -> Vec<u8> {
-        let mut guard = self.0.lock().expect("no test panics while it holds this");
+        let mut guard = self.0.lock().expect("lock not poisoned");
         let (copy, index) = &mut *guard;
         *index += 1;
         let request = RequestId { node: 1, incarnation: 1, sequence: *index };
@@ -40,7 +40,7 @@ impl Log {
     }
 
     fn is_up(&self, node: u64) -> bool {
-        let guard = self.0.lock().expect("no test panics while it holds this");
+        let guard = self.0.lock().expect("lock not poisoned");
         let state = guard.0.state.read();
         state.nodes.get(&NodeId(node)).is_some_and(|node| node.up)
     }
@@ -87,7 +87,7 @@ impl Membership for Alone {
         TimeMs(1_000_000)
     }
     fn fence(&self, index: u64) {
-        panic!("told to fence itself off at {index}");
+        panic!("unexpected fencing at {index}");
     }
 }
 
@@ -101,7 +101,7 @@ fn cluster_duties(log: &Arc<Log>, over: u64) -> ClusterJobs {
 }
 
 fn cluster_duties_as(log: &Arc<Log>, cluster: Arc<Alone>) -> ClusterJobs {
-    let state = log.0.lock().expect("nobody panicked").0.state.clone();
+    let state = log.0.lock().expect("lock not poisoned").0.state.clone();
     ClusterJobs {
         witness: false,
         node: NodeId(1),
@@ -136,11 +136,11 @@ async fn leader_declares_nobody_down_before_it_is_up() {
     log.begin_life(2, 1);
     let cluster_duties = cluster_duties(&log, 0);
     cluster_duties.declare_dead_nodes().await;
-    assert!(log.is_up(2), "calls of node 2 had no heir");
+    assert!(log.is_up(2), "no node could take over the calls of node 2");
     cluster_duties.announce_up().await;
-    assert!(log.is_up(1), "the leader says that it is up");
+    assert!(log.is_up(1), "the leader has announced itself");
     cluster_duties.declare_dead_nodes().await;
-    assert!(!log.is_up(2), "and then who is not");
+    assert!(!log.is_up(2), "node 2 is declared down afterwards");
 }
 
 #[tokio::test]
@@ -149,9 +149,9 @@ async fn end_of_unannounced_incarnation_ends_the_one_before() {
     log.begin_life(1, 2);
     log.begin_life(2, 7);
     cluster_duties(&log, 6).declare_dead_nodes().await;
-    assert!(log.is_up(2), "an older life was over long ago");
+    assert!(log.is_up(2), "expiry of an older incarnation is ignored");
     cluster_duties(&log, 8).declare_dead_nodes().await;
-    assert!(!log.is_up(2), "calls of node 2 waited for it to come back");
+    assert!(!log.is_up(2), "the calls of node 2 must not wait for its return");
 }
 
 #[tokio::test]

@@ -80,7 +80,7 @@ impl Effects for Node {
         _: Option<TenantKey<strowger_model::ids::TrunkName>>,
     ) -> BoxFuture<'_, u16> {
         let (responder, response) = oneshot::channel();
-        self.probes.send(responder).expect("the test runs");
+        self.probes.send(responder).expect("the test holds the receiver");
         Box::pin(async { response.await.expect("a response") })
     }
     fn register(&self, _: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()> {
@@ -122,9 +122,9 @@ impl Bench {
             legs: Arc::new(Told(mpsc::unbounded_channel().0)),
             node: NodeId(1),
         };
-        let calls = CallRegistry::start(NodeId(1), calls).await.expect("it starts");
+        let calls = CallRegistry::start(NodeId(1), calls).await.expect("the call registry starts");
         let context = ActorContext::new(NodeId(1), Mode::Replicated(1), state, commands, wakes, node.clone());
-        let host = ActorHost::start(context, calls).await.expect("it starts");
+        let host = ActorHost::start(context, calls).await.expect("the actor host starts");
         tokio::spawn(Arc::clone(&host).run());
         Self { node, host, probes }
     }
@@ -135,7 +135,7 @@ impl Bench {
 
     /// Responds to the next probe, and returns Amy's state afterwards.
     async fn respond(&mut self, status: u16) -> AgentState {
-        self.probe().await.send(status).expect("it waits");
+        self.probe().await.send(status).expect("the probe awaits a response");
         sleep(Duration::from_millis(1)).await;
         self.node.world.lock().agent("amy")
     }
@@ -156,7 +156,7 @@ async fn timeout_from_before_a_registration_does_not_count() {
     let mut bench = Bench::start().await;
     let outdated = bench.probe().await;
     bench.node.change(|world| world.register("1001", "desk", 3_600));
-    outdated.send(408).expect("it waits");
+    outdated.send(408).expect("the probe awaits a response");
     assert_eq!(bench.respond(408).await, AgentState::Ready);
 }
 

@@ -53,7 +53,7 @@ impl Written {
 
 impl Log {
     fn with<T>(&self, act: impl FnOnce(&mut Written) -> T) -> T {
-        act(&mut self.0.lock().expect("no test panics while it holds this"))
+        act(&mut self.0.lock().expect("lock not poisoned"))
     }
 
     fn state(&self) -> SharedState {
@@ -66,7 +66,7 @@ impl Log {
             let late = log.late.take().unwrap_or_default();
             let replies = late.into_iter().map(|proposal| log.write(proposal));
             let replies = replies.map(|reply| decode_reply(&reply));
-            replies.map(|reply| reply.expect("it reads")).collect()
+            replies.map(|reply| reply.expect("decodable reply")).collect()
         })
     }
 
@@ -144,7 +144,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         secrets: Vec::new(),
     });
     for command in [up, apply] {
-        commands.propose(&command, ARRIVAL).await.expect("it is taken");
+        commands.propose(&command, ARRIVAL).await.expect("committed");
     }
     let address = site::address(1);
     let arrived = Command::CallArrived(CallArrived {
@@ -175,7 +175,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
     });
     log.with(|log| log.late = Some(Vec::new()));
     let Err(CommandError::Unknown(request)) = commands.propose(&arrived, ARRIVAL).await else {
-        panic!("nobody knows what becomes of it");
+        panic!("expected an unknown outcome");
     };
     let limiter = CallLimiter::new(1);
     let withdrawal = Withdrawal {
@@ -183,7 +183,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         state: log.state(),
         request,
         refusal_known: Arc::new(AtomicBool::new(true)),
-        permit: limiter.try_acquire().expect("there is room"),
+        permit: limiter.try_acquire().expect("a free permit"),
     };
     (log, withdrawal, limiter)
 }
@@ -193,7 +193,7 @@ fn is_ending(log: &Log, call: Option<CallId>) {
     let state = log.state();
     let state = state.read();
     let row = call.and_then(|call| state.calls.get(&call));
-    let row = row.expect("its owner has still to end the other leg");
+    let row = row.expect("the call remains until its owner ends the other leg");
     let over = |leg: &LegRow| leg.seen == ObservedLegState::Ended || matches!(leg.want, DesiredLegState::End(_));
     assert!(row.legs.iter().all(over), "{row:?}");
 }
@@ -203,12 +203,12 @@ async fn a_call_that_was_made_after_all_ends() {
     let (log, withdrawal, limiter) = refused().await;
     let withdrawn = tokio::spawn(withdrawal.run());
     tokio::time::sleep(Duration::from_secs(60)).await;
-    assert!(!withdrawn.is_finished(), "nobody knows yet");
-    assert_eq!(limiter.in_use(), 1, "it keeps its place");
+    assert!(!withdrawn.is_finished(), "the outcome is still unknown");
+    assert_eq!(limiter.in_use(), 1, "the permit is still held");
 
     let replies = log.arrive();
     assert!(matches!(replies[0], Reply::Call { .. }), "{replies:?}");
-    assert!(replies.len() > 1, "it was asked for again meanwhile");
+    assert!(replies.len() > 1, "the request was retried meanwhile");
     assert!(replies.iter().all(|reply| *reply == replies[0]));
     let call = withdrawn.await.expect("no panic");
     assert_eq!(limiter.in_use(), 0);
@@ -218,10 +218,10 @@ async fn a_call_that_was_made_after_all_ends() {
 #[tokio::test(start_paused = true)]
 async fn a_call_that_was_not_made_yet_is_never_made() {
     let (log, withdrawal, _limiter) = refused().await;
-    let on_its_way = log.with(|log| log.late.take()).expect("it was written");
+    let on_its_way = log.with(|log| log.late.take()).expect("in-flight proposals");
     assert_eq!(withdrawal.run().await, None);
     log.with(|log| log.late = Some(on_its_way));
-    assert_eq!(log.arrive(), [Reply::Done], "its id is taken");
+    assert_eq!(log.arrive(), [Reply::Done], "the request ID is already used");
     assert_eq!(log.state().read().calls.len(), 0);
     assert_eq!(log.records(), []);
 }
@@ -241,7 +241,7 @@ async fn moved(known: bool) {
     };
     for command in [other, down] {
         let said = withdrawal.commands.propose(&command, ARRIVAL).await;
-        said.expect("it is taken");
+        said.expect("committed");
     }
     let state = log.state();
     let owner = state.read().calls.values().map(|call| call.owner).next();
@@ -253,7 +253,7 @@ async fn moved(known: bool) {
         is_ending(&log, call);
     } else {
         assert_eq!(call, None);
-        assert_eq!(state.read().calls.len(), 1, "it goes on");
+        assert_eq!(state.read().calls.len(), 1, "the call continues");
     }
 }
 

@@ -58,7 +58,7 @@ mod tests {
             CallState::Menu,
         ];
         for state in all {
-            let described = serde_json::to_value(state).expect("a word");
+            let described = serde_json::to_value(state).expect("serializable state");
             assert_eq!(described, state.as_str());
         }
     }

@@ -146,7 +146,7 @@ mod tests {
             [(Suite::Gcm256, 32, 12), (Suite::Gcm128, 16, 12), (Suite::Counter80, 16, 14), (Suite::Counter32, 16, 14)]
         {
             let bytes: Vec<u8> = (1..).take(key + salt).collect();
-            let master = MasterKey::new(suite, &bytes).expect("its length");
+            let master = MasterKey::new(suite, &bytes).expect("valid key length");
             assert_eq!(master.as_bytes(), bytes);
             assert_eq!((master.key().len(), master.salt().len()), (key, salt));
             assert_eq!(master.salt().last(), bytes.last());

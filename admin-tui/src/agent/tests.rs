@@ -176,7 +176,7 @@ impl Station {
         let (app, now) = (&self.app, self.now);
         let look = AgentTheme { has_color: false };
         let mut hits = Vec::new();
-        terminal.draw(|frame| hits = draw::draw(frame, app, look, now)).expect("drawing into memory");
+        terminal.draw(|frame| hits = draw::draw(frame, app, look, now)).expect("draw succeeds");
         self.app.hits = hits;
         let buffer = terminal.backend().buffer();
         let line = |y: u16| {
@@ -344,11 +344,11 @@ fn blank_answers_the_own_phone_and_never_hangs_it_up() {
 fn text_that_is_typed_while_it_rings_turns_nobody_away() {
     let call = || "call_1".to_owned();
     let mut station = Station::at(ringing());
-    assert!(station.keys("we add a").is_empty(), "no key of it counts");
+    assert!(station.keys("we add a").is_empty(), "no shortcut fires");
     let last = station.screen(80, 24).pop().expect("a line");
     assert!(last.contains("Space again to answer"), "{last}");
     station.now += 400;
-    assert!(station.keys("d").is_empty(), "typed as well");
+    assert!(station.keys("d").is_empty(), "still treated as text");
     station.now += 400;
     assert_eq!(station.keys("d"), [Action::Decline { call: call() }]);
 
@@ -365,7 +365,7 @@ fn text_that_is_typed_while_it_rings_turns_nobody_away() {
     let mut next = ringing();
     next["call"]["id"] = json!("call_2");
     station.read("127.0.0.1", next);
-    assert!(station.keys(" dad").is_empty(), "the call came in between");
+    assert!(station.keys(" dad").is_empty(), "the call arrived while typing");
     assert_eq!(station.keys("\n").len(), 1, "the note is sent");
     let call = "call_2".to_owned();
     assert_eq!(station.keys(" "), [Action::Answer { call }]);
@@ -423,7 +423,7 @@ fn contacts_of_earlier_years_name_the_year() {
 #[test]
 fn note_is_sent_when_typing_pauses_and_when_it_is_left() {
     let mut station = Station::at(in_call("talking"));
-    assert!(station.keys("nhot").is_empty(), "letters are text");
+    assert!(station.keys("nhot").is_empty(), "keys are text input");
     station.now += 1_000;
     let note = |text: &str| Action::Note { call: "call_1".to_owned(), text: text.to_owned() };
     assert_eq!(station.commands(Msg::Tick), [note("hot")]);
@@ -459,7 +459,7 @@ fn digits_lead_through_the_script() {
     let mut station = Station::at(desk.clone());
     let screen = station.screen(80, 24).join("\n");
     let parts = screen.matches('帮').count();
-    assert_eq!(parts, 8, "nothing is cut off:\n{screen}");
+    assert_eq!(parts, 8, "nothing is truncated:\n{screen}");
     assert!(screen.contains("1 new  2 known"), "{screen}");
     let way = |answers: &[&str]| Action::Script {
         call: "call_1".to_owned(),
@@ -530,7 +530,7 @@ fn mouse_presses_what_is_under_it() {
     let mut station = Station::at(ringing());
     let lines = station.screen(80, 24);
     let row = lines.iter().position(|line| line.contains("ANSWER"));
-    let row = u16::try_from(row.expect("the key is there")).expect("a small screen");
+    let row = u16::try_from(row.expect("the shortcut is shown")).expect("a small screen");
     let call = "call_1".to_owned();
     assert_eq!(station.commands(Msg::Click(5, row)), [Action::Answer { call }]);
     assert!(station.commands(Msg::Click(79, row)).is_empty());

@@ -6,7 +6,7 @@ use strowger_tests::commands;
 #[test]
 fn commands_in_the_documents_can_be_parsed() {
     let all = commands::documented("strowger");
-    assert!(all.len() > 100, "only {} were found", all.len());
+    assert!(all.len() > 100, "found only {} commands", all.len());
     let mut command = super::help::command();
     let wrong = all.into_iter().filter_map(|one| {
         let error = command.try_get_matches_from_mut(&one.words).err()?;

@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_file_that_changed_after_its_preview_is_refused() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let table = TableArgs { file: folder.path().join("leads.csv"), ..TableArgs::default() };
         OBSERVER.set(Some(Observer {
             on_event: Box::new(drop),

@@ -413,7 +413,7 @@ mod tests {
         let queues = queues.map(|(name, wait)| json!({"name": name, "longest_wait_ms": wait}));
         for (sort, wanted) in [("longest", "acb"), ("-LONGEST", "cab"), ("longest_wait_ms", "acb"), ("-queue", "cba")] {
             let order = ListDisplayArgs { sort: Some(sort.to_owned()), watch: false };
-            order.check(&shape::QUEUE).expect("a column");
+            order.check(&shape::QUEUE).expect("known column");
             let mut items = queues.to_vec();
             order.apply(&shape::QUEUE, &mut items);
             let names: Vec<&str> = items.iter().filter_map(|one| one["name"].as_str()).collect();
@@ -457,7 +457,7 @@ mod tests {
         let of_call = found(call_state("ringing"));
         assert_eq!(of_call.as_deref(), Ok("offered ringing"));
         for wrong in ["talkin", "", "bridged"] {
-            let refused = found(agent_state(wrong)).expect_err("no state");
+            let refused = found(agent_state(wrong)).expect_err("invalid state");
             assert!(refused.contains("no_phone, signed_out"), "{refused}");
         }
     }

@@ -209,7 +209,7 @@ fn carry_out(
         Verb::Shift { verb } => acd::planning::shift::run(&session()?, verb),
         Verb::Derived(invocation) => invocation.run(&session()?),
         Verb::Alarm | Verb::Cluster | Verb::DeadLetter | Verb::Limit | Verb::Registration => {
-            unreachable!("these families have only derived verbs")
+            unreachable!("these command groups have only derived subcommands")
         }
     }
 }

@@ -197,7 +197,7 @@ mod tests {
         let (start, mut books) = (Instant::now(), FetchScheduler::default());
         assert!(is_due(&mut books, start));
         let later = start + Duration::from_secs(60);
-        assert!(!is_due(&mut books, later), "no answer came yet");
+        assert!(!is_due(&mut books, later), "still in flight");
         books.on_failure(Topic::Agents);
         assert!(is_due(&mut books, later));
     }
@@ -210,7 +210,7 @@ mod tests {
         for _ in 0..100 {
             books.invalidate(&[Topic::Agents, Topic::Calls]);
         }
-        assert!(!is_due(&mut books, start), "too close to the last");
+        assert!(!is_due(&mut books, start), "too soon after the last request");
         let soon = start + limits::COALESCE_INTERVAL;
         assert!(is_due(&mut books, soon));
         books.on_response(Topic::Agents, soon);
@@ -232,14 +232,14 @@ mod tests {
         assert!(is_due(&mut books, start));
         books.on_response(Topic::Cases, start);
         let later = start + 10 * limits::POLL_INTERVAL;
-        assert!(!is_due(&mut books, later), "nothing has happened");
+        assert!(!is_due(&mut books, later), "no event yet");
         books.invalidate(&[Topic::Cases]);
         assert!(is_due(&mut books, later));
         books.on_response(Topic::Cases, later);
         books.invalidate(&[Topic::Cases]);
-        assert!(!is_due(&mut books, later), "too close to the last");
+        assert!(!is_due(&mut books, later), "too soon after the last request");
         books.force_refresh(Topic::Cases);
-        assert!(is_due(&mut books, later), "somebody wants it anew");
+        assert!(is_due(&mut books, later), "forced refresh");
     }
 
     #[test]

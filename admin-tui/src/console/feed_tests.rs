@@ -40,7 +40,7 @@ impl TinyNode {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime");
         let listener = std::net::TcpListener::bind(address).expect("a free port");
-        listener.set_nonblocking(true).expect("a socket that does not block");
+        listener.set_nonblocking(true).expect("non-blocking socket");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
         let (silent, silence) = watch::channel(false);
         let (events, count) = watch::channel(0);
@@ -136,7 +136,7 @@ struct Board {
 
 impl Board {
     fn open(urls: &[String]) -> Self {
-        let access = Access::read(urls, None, None).expect("fine URLs");
+        let access = Access::read(urls, None, None).expect("valid URLs");
         let client = Client::new(access, limits::CONSOLE_TIMEOUT).expect("a client");
         let (to, messages) = mpsc::channel(limits::MESSAGES_MAX);
         tokio::spawn(feed::stream_events(client.clone(), true, to.clone()));
@@ -148,7 +148,7 @@ impl Board {
         let start = Instant::now();
         let mut tick = tokio::time::interval(limits::TICK_INTERVAL);
         while !done(&self.app) {
-            assert!(start.elapsed() < DEADLINE, "never: {:?}", self.app.link);
+            assert!(start.elapsed() < DEADLINE, "timed out: {:?}", self.app.link);
             let msg = tokio::select! {
                 Some(msg) = self.messages.recv() => msg,
                 _ = tick.tick() => Msg::Tick,
@@ -156,7 +156,7 @@ impl Board {
             for effect in self.app.handle(msg, Instant::now()) {
                 match effect {
                     Effect::Ask(ask) => feed::spawn_fetch(&self.client, &self.mirrors, ask, &self.to),
-                    other => panic!("nobody asked for {other:?}"),
+                    other => panic!("unexpected effect {other:?}"),
                 }
             }
         }
@@ -218,7 +218,7 @@ async fn an_event_reaches_the_console_at_once() {
     node.events.send_replace(1);
     let kind = loop {
         let next = tokio::time::timeout(DEADLINE, board.messages.recv()).await;
-        let next = next.expect("the event came in time");
+        let next = next.expect("event before the deadline");
         if let Msg::Event(event) = next.expect("the channel is open") {
             break event.kind;
         }

@@ -351,7 +351,7 @@ mod tests {
         let moved = ["b", "c"].map(|id| line(id, 0, ""));
         assert_eq!(selected(&selection, &moved), Some("b"));
         let gone = ["a", "c"].map(|id| line(id, 0, ""));
-        assert_eq!(selected(&selection, &gone), Some("c"), "the place is kept");
+        assert_eq!(selected(&selection, &gone), Some("c"), "falls back to the index");
         assert_eq!(selected(&selection, &[]), None);
     }
 

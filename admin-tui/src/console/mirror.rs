@@ -122,7 +122,7 @@ mod tests {
                 ranks: ranks.to_vec(),
                 ..LiveChanges::default()
             };
-            let TopicResponse::Board(board) = mirror.apply(Topic::Board, changes) else { panic!("not a board") };
+            let TopicResponse::Board(board) = mirror.apply(Topic::Board, changes) else { panic!("not a dashboard") };
             board.queues.iter().map(|queue| format!("{}{}", queue.name, queue.waiting)).collect::<Vec<_>>()
         };
         assert_eq!(apply(true, &[("a", 1), ("b", 0), ("c", 2)], &[], &[1, 2, 0]), ["c2", "a1", "b0"]);

@@ -230,7 +230,7 @@ mod tests {
             "callers": [{ "call": "waits" }],
             "stuck": [{ "call": "silent", "why": "no_sound_from" }],
         });
-        let board: Board = serde_json::from_value(board).expect("a board");
+        let board: Board = serde_json::from_value(board).expect("a dashboard");
         let mut model = Model::default();
         model.update(TopicResponse::Board(Box::new(board)), Instant::now());
         let first = |call: &str| {

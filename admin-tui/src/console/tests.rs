@@ -35,7 +35,7 @@ const SIZES: [(u16, u16); 3] = [(80, 24), (120, 30), (60, 12)];
 
 /// Deserialises an API fixture.
 fn made<T: DeserializeOwned>(value: Value) -> T {
-    serde_json::from_value(value).expect("the form of the interface")
+    serde_json::from_value(value).expect("valid API JSON")
 }
 
 /// The timestamp `seconds` before [`AT`].
@@ -142,7 +142,7 @@ fn event(kind: &str, entity: &str) -> Msg {
 }
 
 fn endpoint(address: &str) -> Endpoint {
-    Endpoint::parse(&format!("http://{address}:8080")).expect("a fine URL")
+    Endpoint::parse(&format!("http://{address}:8080")).expect("a valid URL")
 }
 
 /// Fixture responses for the console's requests.
@@ -251,7 +251,7 @@ impl Desk {
         let (app, now, theme) = (&self.app, self.now, Theme::new(has_colours));
         let mut drawn = None;
         terminal.draw(|frame| drawn = Some(draw::draw(frame, app, theme, now))).expect("drawing into memory");
-        self.app.drawn = drawn.expect("it was drawn");
+        self.app.drawn = drawn.expect("a drawn frame");
         terminal.backend().buffer().clone()
     }
 
@@ -526,7 +526,7 @@ fn agents_of_one_name_are_told_apart_by_extension() {
 fn customer_has_outcomes_and_notes_of_earlier_calls() {
     let mut desk = Desk::new();
     let Some(mut card) = desk.app.model.card.clone() else {
-        panic!("the card is there");
+        panic!("customer details are loaded");
     };
     card.interactions[0].outcome = Some("complaint/late delivery".to_owned());
     card.interactions[0].note = Some("wants tea\nand milk".to_owned());
@@ -610,7 +610,7 @@ fn old_data_is_marked_and_the_trouble_is_told() {
 fn a_failure_is_shown_whole_until_the_next_key() {
     let mut desk = Desk::new();
     let Some(Effect::Do(deed)) = desk.keys("3↓r").pop() else {
-        panic!("an agent is made ready at once");
+        panic!("setting Ready needs no confirmation");
     };
     let failure = Failure::NoAnswer { url: "http://127.0.0.1:8080".to_owned(), why: "timed out".to_owned() };
     desk.send(Msg::Outcome(deed, Err(failure)));
@@ -648,7 +648,7 @@ fn only_news_is_drawn_and_events_bring_it() {
     let is_board = |effect: &Effect| matches!(effect, Effect::Ask(ask) if ask.topic == Topic::Board);
     assert!(asked.iter().any(is_board), "{asked:?}");
     let again = desk.send(event("call.arrived", "call_1"));
-    assert!(again.is_empty(), "the requests are under way: {again:?}");
+    assert!(again.is_empty(), "requests are already in flight: {again:?}");
     desk.answer(TopicResponse::Board(Box::new(board(7))));
     assert!(desk.app.is_dirty && desk.screen((80, 24)).contains("WAITING 7"));
     assert_eq!(desk.app.view, View::Now);

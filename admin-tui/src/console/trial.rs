@@ -67,7 +67,7 @@ mod tests {
     fn parts_are_added_up_until_there_is_none() {
         let mut trial = DryRunProgress::for_campaign("check");
         let answer = |trial: &mut DryRunProgress, next: Option<&str>| {
-            let path = trial.next_path().expect("it goes on").to_owned();
+            let path = trial.next_path().expect("another page").to_owned();
             let part = CampaignDryRun {
                 customers: 20_000,
                 found: 3,
@@ -76,7 +76,7 @@ mod tests {
                 ..CampaignDryRun::default()
             };
             assert!(trial.add(DryRunPage { path: path.clone(), part: part.clone() }));
-            assert!(!trial.add(DryRunPage { path, part }), "it came twice");
+            assert!(!trial.add(DryRunPage { path, part }), "duplicate page");
         };
         answer(&mut trial, Some("4b31"));
         let next = "/v1/campaigns/check/try?limit=100&after=4b31";

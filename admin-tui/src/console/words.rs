@@ -178,7 +178,7 @@ mod tests {
 
     /// Collects the translatable strings in the console's sources.
     fn said(folder: &Path, found: &mut BTreeSet<String>) {
-        for entry in std::fs::read_dir(folder).expect("a folder").flatten() {
+        for entry in std::fs::read_dir(folder).expect("a readable directory").flatten() {
             let path = entry.path();
             if path.is_dir() {
                 said(&path, found);
@@ -255,7 +255,7 @@ mod tests {
 
     #[test]
     fn languages_follow_each_other_and_come_round() {
-        let mut languages = Languages::load(Some("zh")).expect("it comes with the program");
+        let mut languages = Languages::load(Some("zh")).expect("a built-in language");
         assert_eq!(languages.current().translate("Queues"), "技能组");
         languages.cycle();
         assert_eq!(languages.current().translate("Queues"), "Queues");

@@ -40,25 +40,25 @@ fn text_is_no_formula_and_numbers_keep_their_digits() {
 
 #[test]
 fn the_proof_of_a_statement_shows_that_a_minute_has_begun() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let (path, zone) = (folder.path().join("proof.csv"), zone("Europe/Berlin"));
-    let mut sheet = Sheet::with_layout(&path, None, &zone, Layout::for_statement()).expect("begun");
+    let mut sheet = Sheet::with_layout(&path, None, &zone, Layout::for_statement()).expect("sheet created");
     let call = json!({"wait_ms": 20_004, "talk_ms": 60_400});
     sheet.add(&call).expect("added");
     sheet.finish().expect("written");
-    let text = std::fs::read_to_string(&path).expect("there");
+    let text = std::fs::read_to_string(&path).expect("readable file");
     assert!(text.contains(";20,004;60,400;"), "{text}");
 }
 
 #[test]
 fn a_german_file_has_semicolons_and_local_times() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("calls.csv");
-    let mut sheet = Sheet::create(&path, None, &zone("Europe/Berlin")).expect("begun");
+    let mut sheet = Sheet::create(&path, None, &zone("Europe/Berlin")).expect("sheet created");
     sheet.add(&record()).expect("added");
-    assert!(!path.exists(), "the file gets its name when it is whole");
+    assert!(!path.exists(), "the file is renamed only when complete");
     sheet.finish().expect("written");
-    let text = std::fs::read_to_string(&path).expect("there");
+    let text = std::fs::read_to_string(&path).expect("readable file");
     assert!(text.starts_with("\u{feff}Started;From;To;"), "{text}");
     let row = "\r\n2026-07-02 00:30:00;'=cmd|' /C calc'!A0;'0301234567;answered;1;61;main;a1;;";
     assert!(text.contains(row), "{text}");
@@ -75,12 +75,12 @@ fn a_german_file_has_semicolons_and_local_times() {
 
 #[test]
 fn a_workbook_has_numbers_as_text_and_local_times() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("calls.xlsx");
-    let mut sheet = Sheet::create(&path, None, &zone("Europe/Berlin")).expect("begun");
+    let mut sheet = Sheet::create(&path, None, &zone("Europe/Berlin")).expect("sheet created");
     sheet.add(&record()).expect("added");
     sheet.finish().expect("written");
-    let file = File::open(&path).expect("there");
+    let file = File::open(&path).expect("readable file");
     let mut book = zip::ZipArchive::new(file).expect("a workbook is a ZIP file");
     let mut cells = String::new();
     let mut first = book.by_name("xl/worksheets/sheet1.xml").expect("a sheet");
@@ -99,30 +99,30 @@ fn a_workbook_has_numbers_as_text_and_local_times() {
 
 #[test]
 fn decimal_numbers_are_written_as_excel_reads_them() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("a.csv");
     for (name, wanted) in [("Europe/Berlin", "12,5"), ("Asia/Shanghai", "12.5")] {
         let column = Column { heading: "=price".to_owned(), width: 9, field: "price".to_owned(), kind: Kind::Decimal };
         let layout = Layout { name: "a".to_owned(), columns: vec![column] };
-        let mut sheet = Sheet::with_layout(&path, None, &zone(name), layout).expect("begun");
+        let mut sheet = Sheet::with_layout(&path, None, &zone(name), layout).expect("sheet created");
         for price in ["12.5", "cheap"] {
             sheet.add(&json!({ "price": price })).expect("added");
         }
         sheet.finish().expect("written");
-        let text = std::fs::read_to_string(&path).expect("there");
+        let text = std::fs::read_to_string(&path).expect("readable file");
         assert_eq!(text, format!("\u{feff}'=price\r\n{wanted}\r\ncheap\r\n"));
     }
 }
 
 #[test]
 fn a_broken_export_leaves_no_file() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     for name in ["calls.csv", "calls.xlsx"] {
         let path = folder.path().join(name);
-        let mut sheet = Sheet::create(&path, None, &TimeZone::UTC).expect("begun");
+        let mut sheet = Sheet::create(&path, None, &TimeZone::UTC).expect("sheet created");
         sheet.add(&record()).expect("added");
     }
-    let left = std::fs::read_dir(folder.path()).expect("there").count();
+    let left = std::fs::read_dir(folder.path()).expect("readable directory").count();
     assert_eq!(left, 0);
 }
 
@@ -130,24 +130,24 @@ fn a_broken_export_leaves_no_file() {
 fn memory_kb() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
     let line = status.lines().find(|line| line.starts_with("VmHWM:"));
-    let digits: String = line.expect("told").chars().filter(char::is_ascii_digit).collect();
+    let digits: String = line.expect("a VmHWM line").chars().filter(char::is_ascii_digit).collect();
     digits.parse().expect("a number")
 }
 
 #[test]
 #[ignore = "make test-long PART=crates"]
 fn more_rows_than_a_sheet_holds_need_little_memory() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let before = memory_kb();
     let record = record();
     for name in ["calls.csv", "calls.xlsx"] {
         let path = folder.path().join(name);
-        let mut sheet = Sheet::create(&path, None, &zone("Asia/Shanghai")).expect("begun");
+        let mut sheet = Sheet::create(&path, None, &zone("Asia/Shanghai")).expect("sheet created");
         for _ in 0..1_100_000 {
             sheet.add(&record).expect("added");
         }
         sheet.finish().expect("written");
-        let bytes = std::fs::metadata(&path).expect("there").len();
+        let bytes = std::fs::metadata(&path).expect("file metadata").len();
         println!("{name}: {bytes} bytes, {} kB of memory", memory_kb());
     }
     let more = memory_kb() - before;

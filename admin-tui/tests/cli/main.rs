@@ -41,7 +41,7 @@ impl TinyNode {
 
     /// The requests received, excluding credential and node discovery.
     fn asked(&self) -> Vec<String> {
-        let asked = self.asked.lock().expect("nobody panicked");
+        let asked = self.asked.lock().expect("lock not poisoned");
         let by_itself = ["/health/files", "/v1/nodes/addresses"];
         let is_wanted = |one: &&String| !by_itself.iter().any(|path| one.contains(path));
         asked.iter().filter(is_wanted).cloned().collect()
@@ -77,7 +77,7 @@ fn serve(socket: TcpStream, answers: &Answers, book: &Mutex<Vec<String>>) {
         let request = head[0].trim_end_matches(" HTTP/1.1").to_owned();
         let token = header("authorization").unwrap_or_default();
         let body = String::from_utf8_lossy(&body).into_owned();
-        book.lock().expect("nobody panicked").push(format!("{request} {token} {body}"));
+        book.lock().expect("lock not poisoned").push(format!("{request} {token} {body}"));
         let (status, answer) = answers.get(request.as_str()).copied().unwrap_or((404, ""));
         let length = answer.len();
         let text = format!("HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n{answer}");
@@ -109,7 +109,7 @@ fn run(api: &str, words: &[&str]) -> Output {
         .env("STROWGER_API", api)
         .args(words)
         .output()
-        .expect("the program runs")
+        .expect("the binary runs")
 }
 
 fn code(output: &Output) -> i32 {
@@ -231,14 +231,14 @@ fn nobody_there_is_exit_code_4_in_the_form_asked_for() {
 #[test]
 fn a_refused_export_leaves_the_file_that_was_there() {
     let node = TinyNode::start(&[("GET /v1/recordings/", 404, REFUSED)]);
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let file = folder.path().join("call.wav");
     std::fs::write(&file, "older").expect("written");
     let name = file.to_str().expect("UTF-8");
     let output = node.run(&["recording", "export", "rec_0000000001A45", name]);
     assert_ne!(code(&output), 0, "{}", stdout(&output));
     assert_eq!(std::fs::read(&file).expect("still there"), b"older");
-    assert_eq!(folder.path().read_dir().expect("a folder").count(), 1);
+    assert_eq!(folder.path().read_dir().expect("a readable directory").count(), 1);
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn the_next_node_is_asked_when_one_is_dead() {
 
 #[test]
 fn commands_and_the_token_go_over_the_wire_as_agreed() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let token = folder.path().join("token");
     std::fs::write(&token, "s3cret\n").expect("written");
     let token = token.to_str().expect("UTF-8");
@@ -272,7 +272,7 @@ fn commands_and_the_token_go_over_the_wire_as_agreed() {
     ] {
         let words = [&["--token-file", token], words].concat();
         assert_eq!(code(&node.run(&words)), 0);
-        let asked = node.asked().pop().expect("it was asked");
+        let asked = node.asked().pop().expect("a request");
         assert!(asked.starts_with("POST /v1/commands Bearer s3cret {\"id\":\"cmd_"), "{asked}");
         assert!(asked.ends_with(fields), "{asked}");
     }
@@ -299,7 +299,7 @@ fn a_new_phone_is_answered_with_the_address_to_enter() {
     let output = node.run(&words);
     let told = "provisioning URL for the phone: http://192.0.2.10:8088/\n";
     assert_eq!((code(&output), stdout(&output).as_str()), (0, told));
-    let asked = node.asked().pop().expect("it was asked");
+    let asked = node.asked().pop().expect("a request");
     let wish = r#"{"mac":"00:15:65:AB:CD:EF","extensions":["1007"],"model":"yealink-t4x","#;
     assert!(asked.contains(wish), "{asked}");
 
@@ -310,7 +310,7 @@ fn a_new_phone_is_answered_with_the_address_to_enter() {
 
 #[test]
 fn tokens_are_printed_once_and_the_file_in_use_is_renewed() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let file = folder.path().join("admin.token");
     std::fs::write(&file, "old\n").expect("written");
     let made = r#"{"token":"tok_1.secret","id":"tok_1","expires_at":null}"#;
@@ -322,7 +322,7 @@ fn tokens_are_printed_once_and_the_file_in_use_is_renewed() {
     assert_eq!((code(&output), stdout(&output)), (0, "tok_1.secret\n".into()));
     let output = node.run(&[&words[..3], &["renew-admin"]].concat());
     assert_eq!((code(&output), stdout(&output)), (0, "done\n".into()));
-    assert_eq!(std::fs::read_to_string(file).expect("there"), "new\n");
+    assert_eq!(std::fs::read_to_string(file).expect("readable file"), "new\n");
     let asked = node.asked();
     assert!(asked[0].contains(r#""role":"reader""#), "{asked:?}");
     let output = node.run(&["token", "create", "--role", "boss"]);
@@ -355,7 +355,7 @@ fn draining_waits_until_no_call_is_left_and_says_how_many_are() {
 
 #[test]
 fn a_site_is_sent_with_its_files_and_the_change_is_shown() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let site = folder.path().join("site.toml");
     std::fs::write(&site, "[[queue]]\nname = \"main\"\nmusic = \"hold.wav\"\n").expect("written");
     let change = r#"{"version":4,"dry_run":false,"diff":["+ queue main"],"calls_affected":0,
@@ -475,7 +475,7 @@ fn records_are_exported_for_excel() {
         ("GET /v1/cdrs/page?limit=1000", 200, RECORDS),
         ("GET /v1/cdrs/page?limit=1000&after=0000000000000002", 200, NO_RECORDS),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| folder.path().join(name).display().to_string();
     let csv = node.run(&["cdr", "export", &path("calls.csv")]);
     assert_eq!(code(&csv), 0, "{}", stderr(&csv));
@@ -489,7 +489,7 @@ fn records_are_exported_for_excel() {
     assert_eq!((&told["records"], &told["timezone"]), (&1.into(), &"Asia/Shanghai".into()));
     let bytes = std::fs::read(path("calls.xlsx")).expect("written");
     assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP file");
-    let names = std::fs::read_dir(folder.path()).expect("there").count();
+    let names = std::fs::read_dir(folder.path()).expect("readable directory").count();
     assert_eq!(names, 2, "no other file is left");
     assert_eq!(code(&node.run(&["cdr", "export", &path("calls.txt")])), 2);
     assert_eq!(code(&node.run(&["cdr", "export", "/no/such/folder/calls.csv"])), 1);
@@ -500,7 +500,7 @@ fn a_file_is_kept_if_a_text_cannot_be_spoken() {
     let refusal = r#"{"error":{"code":"SW0230","what":"it is not installed","next":"install it"}}"#;
     let node =
         TinyNode::start(&[("GET /v1/say?text=Hello", 200, "RIFF"), ("GET /v1/say?text=Hello&voice=xx", 422, refusal)]);
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let file = folder.path().join("menu.wav");
     let path = file.display().to_string();
     let spoken = node.run(&["say", "Hello", "--out", &path]);
@@ -508,12 +508,12 @@ fn a_file_is_kept_if_a_text_cannot_be_spoken() {
     let refused = node.run(&["say", "Hello", "--voice", "xx", "--out", &path]);
     assert_ne!(code(&refused), 0);
     assert!(stderr(&refused).contains("SW0230"), "{}", stderr(&refused));
-    assert_eq!(std::fs::read(&file).expect("it is there"), b"RIFF");
+    assert_eq!(std::fs::read(&file).expect("the file still exists"), b"RIFF");
 }
 
 #[test]
 fn a_site_is_described_or_its_mistakes_are_named() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let site = folder.path().join("site.toml");
     std::fs::write(&site, "[[queue]]\nmusic = \"hold.wav\"\n").expect("written");
     let words = ["site", "check", site.to_str().expect("UTF-8")];
@@ -546,7 +546,7 @@ fn a_site_is_described_or_its_mistakes_are_named() {
 
 #[test]
 fn a_site_is_begun_and_explained_without_a_cluster() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let site = folder.path().join("site.toml").display().to_string();
     let new = run(&dead_url(), &["site", "new", &site, "--name", "example"]);
     assert_eq!(code(&new), 0, "{}", stderr(&new));

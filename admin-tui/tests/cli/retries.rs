@@ -13,7 +13,7 @@ fn after_a_lost_response(header: &'static str, command: &str) -> (i32, Vec<Strin
             let lines = BufReader::new(&socket).lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
             if let Some(key) = head.into_iter().find(|line| line.starts_with("idempotency-key")) {
-                sender.send(key).expect("the test waits");
+                sender.send(key).expect("the receiver is alive");
                 if std::mem::take(&mut is_first) {
                     continue;
                 }

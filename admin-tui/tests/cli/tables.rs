@@ -19,7 +19,7 @@ fn exported_records_can_be_imported_again() {
         ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/records/purchase/import", 200, taken),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     for name in ["a.csv", "a.xlsx"] {
         let path = folder.path().join(name).display().to_string();
         let written = node.run(&["record", "export", "purchase", &path]);
@@ -38,7 +38,7 @@ fn exported_records_can_be_imported_again() {
 fn an_assumed_date_order_is_reported() {
     let site = r#"{"country":"49","timezone":"Europe/Berlin"}"#;
     let forbidden = r#"{"error":{"code":"SW0600","what":"not for agents","next":"-"}}"#;
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Betreff;Due\nRouter;3/4/2025\n").expect("written");
     for (status, cluster, flags) in [(200, site, &["--dry-run"][..]), (403, forbidden, &[])] {
@@ -156,7 +156,7 @@ fn cases_are_exported_with_the_fields_of_all_kinds() {
         ("GET /v1/cases?limit=1000", 200, first),
         ("GET /v1/cases?limit=1000&after=00", 200, rest),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("cases.csv");
     let written = node.run(&["case", "export", &path.display().to_string()]);
     assert_eq!(code(&written), 0, "{}", stderr(&written));
@@ -183,7 +183,7 @@ fn refused_cases_are_kept_with_the_reason_and_sent_again() {
         ("GET /v1/cluster", 200, "{}"),
         ("POST /v1/cases", 200, "{}"),
     ]);
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Customer,Device\nComplaint,C9,007\n").expect("written");
     let refused = refuses.run(&["case", "import", &path]);
@@ -207,7 +207,7 @@ fn refused_cases_are_kept_with_the_reason_and_sent_again() {
 
 #[test]
 fn case_import_runs_actions_only_on_request() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Subject\nrepair,Router\n").expect("written");
     for flags in [&["--run-actions"][..], &[]] {
@@ -226,7 +226,7 @@ fn case_import_runs_actions_only_on_request() {
 
 #[test]
 fn case_import_undo_keeps_changed_cases() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let path = folder.path().join("open.csv").display().to_string();
     std::fs::write(&path, "Kind,Subject,Ticket ID\nrepair,Router,T1\n").expect("written");
     let page = r#"{"cases":[{"id":"case_1","kind":"repair","external_id":"T1"}]}"#;

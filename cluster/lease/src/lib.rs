@@ -318,7 +318,7 @@ mod tests {
         let start = at(0);
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let leader = Leases::new(Duration::from_millis(500));
-        assert!(leader.grant(2, 0, ms(0)).is_zero(), "no leader grants nothing");
+        assert!(leader.grant(2, 0, ms(0)).is_zero(), "a non-leader grants nothing");
         leader.set_leading(true, ms(0));
         assert!(leader.grant(2, 0, ms(0)).is_zero(), "an unconfirmed leader grants nothing");
         leader.confirm(ms(100));
@@ -329,7 +329,7 @@ mod tests {
         assert!(node.is_valid(ms(589)));
         assert_eq!(node.time_left(ms(580)), Duration::from_millis(10));
         assert!(!node.is_valid(ms(590)));
-        assert!(!leader.is_valid(ms(600)), "the leader's own right ends with its quorum");
+        assert!(!leader.is_valid(ms(600)), "the leader's own lease expires without a quorum");
     }
 
     #[test]
@@ -364,9 +364,9 @@ mod tests {
         leader.set_leading(true, ms(0));
         leader.confirm(ms(100));
         leader.set_leading(false, ms(200));
-        assert!(leader.is_valid(ms(599)), "nothing was taken from it");
+        assert!(leader.is_valid(ms(599)), "stepping down does not revoke the lease");
         assert!(!leader.is_valid(ms(600)));
-        assert!(leader.grant(2, 0, ms(300)).is_zero(), "it grants no more");
+        assert!(leader.grant(2, 0, ms(300)).is_zero(), "a deposed leader grants nothing");
         let unconfirmed = Leases::new(Duration::from_millis(500));
         unconfirmed.set_leading(true, ms(0));
         unconfirmed.set_leading(false, ms(10));
@@ -381,14 +381,14 @@ mod tests {
         leader.observe_length(Duration::from_millis(500));
         leader.set_leading(true, ms(0));
         leader.confirm(ms(540));
-        assert!(!leader.has_expired(2, ms(545)), "an earlier leader's lease may run");
+        assert!(!leader.has_expired(2, ms(545)), "a previous leader's lease may still be valid");
         assert!(leader.has_expired(2, ms(551)));
         leader.grant(2, 0, ms(560));
         leader.confirm(ms(1_000));
         leader.confirm(ms(1_080));
         assert!(!leader.has_expired(2, ms(1_090)));
         assert!(leader.has_expired(2, ms(1_091)));
-        assert!(!leader.has_expired(2, ms(1_600)), "a leader without quorum declares nobody");
+        assert!(!leader.has_expired(2, ms(1_600)), "a leader without a quorum expires no leases");
     }
 
     #[test]
@@ -429,29 +429,29 @@ mod tests {
         };
         let leader = leads(true);
         assert!(leader.should_poll_voters(ms(2_001)));
-        assert!(!leader.has_expired(3, ms(2_060)), "the voters were not asked");
+        assert!(!leader.has_expired(3, ms(2_060)), "the voters have not been polled");
         leader.bound_previous_leases(1, ms(900));
         assert!(!leader.should_poll_voters(ms(2_002)));
-        assert!(!leader.has_expired(3, ms(2_350)), "who lives has not come forward yet");
-        assert!(leader.has_expired(3, ms(2_351)), "it heard of the leader 3 itself, last");
+        assert!(!leader.has_expired(3, ms(2_350)), "live nodes are still within the grace period");
+        assert!(leader.has_expired(3, ms(2_351)), "its own sighting of leader 3 is the latest");
         leader.grant(3, 0, ms(2_400));
-        assert!(!leader.has_expired(3, ms(2_451)), "it granted itself");
+        assert!(!leader.has_expired(3, ms(2_451)), "its own grant is still valid");
         let leader = leads(true);
         leader.bound_previous_leases(1, ms(1_500));
         assert!(!leader.has_expired(3, ms(2_550)));
         assert!(leader.has_expired(3, ms(2_551)));
         let leader = leads(true);
         leader.bound_previous_leases(1, ms(2_300));
-        assert!(!leader.has_expired(3, ms(2_800)), "no longer than from its election");
+        assert!(!leader.has_expired(3, ms(2_800)), "the wait is counted from its election at the latest");
         leader.confirm(ms(2_800));
         assert!(leader.has_expired(3, ms(3_051)));
         leader.confirm(ms(3_400));
-        assert!(!leader.has_expired(3, ms(3_850)), "its quorum was lost, and the others may not have found it again");
+        assert!(!leader.has_expired(3, ms(3_850)), "nodes get time to renew after a quorum loss");
         leader.confirm(ms(3_800));
         assert!(leader.has_expired(3, ms(3_951)));
         let leader = leads(false);
         leader.bound_previous_leases(1, ms(900));
-        assert!(!leader.has_expired(3, ms(2_800)), "it does not know its own past");
+        assert!(!leader.has_expired(3, ms(2_800)), "its own history is unknown");
     }
 
     #[test]
@@ -460,7 +460,7 @@ mod tests {
         let ms = |ms| start.plus(Duration::from_millis(ms));
         let voter = Leases::new(Duration::from_millis(500));
         voter.observe_leader(1, ms(100));
-        assert_eq!(voter.since_other_leader(2, ms(900)), None, "its past is unknown");
+        assert_eq!(voter.since_other_leader(2, ms(900)), None, "its history is unknown");
         voter.set_uncertain_until(ms(50));
         let since = |asker, now| voter.since_other_leader(asker, ms(now));
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));
@@ -468,7 +468,7 @@ mod tests {
         assert_eq!(since(2, 900), Some(Duration::from_millis(800)));
         assert_eq!(since(3, 900), Some(Duration::from_millis(10)));
         voter.set_leading(true, ms(1_000));
-        assert_eq!(since(3, 1_100), None, "it leads");
+        assert_eq!(since(3, 1_100), None, "it is the leader");
         voter.set_leading(false, ms(1_200));
         assert_eq!(since(2, 1_300), Some(Duration::from_millis(100)));
     }

@@ -164,14 +164,14 @@ mod tests {
     #[test]
     fn members_certificates_are_valid_by_any_clock() {
         let cluster = ClusterId([7; 16]);
-        let ca = generate_ca(cluster, "lab", 0, 0, 1).expect("made");
+        let ca = generate_ca(cluster, "lab", 0, 0, 1).expect("CA");
         let request = NodeKey::generate().and_then(|key| key.csr(cluster));
-        let request = request.expect("made");
+        let request = request.expect("CSR");
         let signed =
             |valid: &Range<u64>| sign(&ca, cluster, 1, &request, &[], SanFormat::Usual, valid).expect("signed");
         let holds = |certificate: &[u8], at: i64| {
-            let (_, certificate) = X509Certificate::from_der(certificate).expect("ours");
-            let at = ASN1Time::from_timestamp(at).expect("a time");
+            let (_, certificate) = X509Certificate::from_der(certificate).expect("valid certificate");
+            let at = ASN1Time::from_timestamp(at).expect("valid timestamp");
             certificate.validity().is_valid_at(at)
         };
         let far = 253_402_300_000;

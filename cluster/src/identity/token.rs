@@ -36,7 +36,7 @@ pub struct JoinToken {
 
 impl fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Token {{ cluster: {}, expires_ms: {} }}", self.cluster, self.expires_ms)
+        write!(f, "JoinToken {{ cluster: {}, expires_ms: {} }}", self.cluster, self.expires_ms)
     }
 }
 

@@ -77,7 +77,7 @@ mod tests {
         assert_eq!(after(&clocks, 400), Some(ms(400)));
         clocks.look_at(at(1_000, 9_000));
         assert_eq!(after(&clocks, 900), Some(ms(900)), "before the suspension");
-        assert_eq!(after(&clocks, 1_200), Some(ms(1_200)), "too early by it");
+        assert_eq!(after(&clocks, 1_200), Some(ms(1_200)), "early by the suspended time");
         clocks.look_at(at(2_000, 9_000));
         assert_eq!(after(&clocks, 1_900), Some(ms(10_900)));
         assert_eq!(after(&clocks, 900), None);

@@ -509,17 +509,17 @@ mod tests {
         let (mut stream, theirs) = (greeted.stream, greeted.ends.peer);
         assert_eq!((theirs.node, theirs.incarnation), (1, 7));
         let refused = greet(address, &member(2, 66)).await.map(drop);
-        let refused = refused.expect_err("no member");
+        let refused = refused.expect_err("wrong key");
         assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
         let mut first = strangers.swap_remove(0);
         let heard = rest(&mut first).await;
-        assert!(heard.len() <= size_of::<Word>(), "a random word at most");
+        assert!(heard.len() <= size_of::<Word>(), "at most the challenge");
         // The member's connection outlives the unauthenticated ones.
-        let mut last = strangers.pop().expect("many");
+        let mut last = strangers.pop().expect("not empty");
         rest(&mut last).await;
         let mut byte = [0];
         let silence = tokio::time::timeout(Duration::from_millis(50), stream.read(&mut byte));
-        assert!(silence.await.is_err(), "it is held");
+        assert!(silence.await.is_err(), "the connection stays open");
         stop.cancel();
         assert!(rest(&mut stream).await.is_empty());
     }
@@ -533,7 +533,7 @@ mod tests {
         tokio::spawn(serve_watchers(listener, own, CancellationToken::new()));
         drop(greet(address, &member(2, 1)).await.expect("a member"));
         let told = tokio::time::timeout(Duration::from_secs(20), ended.changed()).await;
-        told.expect("in time").expect("the watch runs");
+        told.expect("in time").expect("the detector is running");
     }
 
     #[tokio::test]

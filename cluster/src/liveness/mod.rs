@@ -277,7 +277,7 @@ mod tests {
         peers.mark_lease_expired(2);
         peers.over_since.lock().clear();
         peers.set_declaring_down(2, true);
-        assert!(!grant(), "its end is proposed");
+        assert!(!grant(), "NodeDown is being proposed");
         assert!(matches!(peers.liveness(2), Some(Liveness::Dead { .. })));
         peers.set_declaring_down(2, false);
         assert!(grant());
@@ -321,7 +321,7 @@ mod tests {
         peers.mark_lease_expired(2);
         assert_eq!(peers.liveness(2), Some(dead), "suspicion never weakens certainty");
         peers.mark_alive(2, 4);
-        assert_eq!(peers.liveness(2), Some(dead), "a late message of an old incarnation is no sign of life");
+        assert_eq!(peers.liveness(2), Some(dead), "a late message from an old incarnation is ignored");
         peers.mark_alive(2, 6);
         assert_eq!(peers.liveness(2), Some(Liveness::Alive { incarnation: 6 }));
     }

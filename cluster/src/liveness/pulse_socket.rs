@@ -109,30 +109,30 @@ mod tests {
         let [mut ours, mut theirs] = pair().await;
         // The kernel starts timestamping shortly after the option is set.
         for _ in 0..500 {
-            theirs.write(b"pulse").expect("there is room");
+            theirs.write(b"pulse").expect("write");
             assert!(timeout(MOMENT, ours.readable()).await.is_err());
-            let waited = ours.read(&mut Vec::new()).expect("it is open");
+            let waited = ours.read(&mut Vec::new()).expect("read");
             if waited.is_some_and(|waited| waited >= MOMENT / 2) {
                 return;
             }
         }
-        panic!("no time of arrival");
+        panic!("no receive timestamp");
     }
 
     #[tokio::test]
     async fn alarm_tells_of_bytes_and_of_the_end() {
         let [mut ours, mut theirs] = pair().await;
         let mut unread = Vec::new();
-        theirs.write(b"pulse").expect("there is room");
+        theirs.write(b"pulse").expect("write");
         ours.enable_wakeup();
         let woken = timeout(PATIENCE, ours.readable()).await;
-        woken.expect("in time").expect("it is open");
-        while ours.read(&mut unread).expect("it is open").is_some() {}
+        woken.expect("in time").expect("readable");
+        while ours.read(&mut unread).expect("read").is_some() {}
         assert_eq!(unread, b"pulse");
         assert!(timeout(MOMENT, ours.readable()).await.is_err());
         drop(theirs);
         let woken = timeout(PATIENCE, ours.readable()).await;
-        woken.expect("in time").expect("the runtime runs");
+        woken.expect("in time").expect("readable");
         assert!(ours.read(&mut unread).is_err());
     }
 }

@@ -214,7 +214,7 @@ mod tests {
     fn news(concerns: fn(u64) -> bool) -> (Told, CommitNotifier<Concerns, Tell>) {
         let told = Told::default();
         let telling = told.clone();
-        let tell = move |request: &Request| telling.lock().expect("alone").push(index(request));
+        let tell = move |request: &Request| telling.lock().expect("not poisoned").push(index(request));
         let concerns = move |entry: &Entry| concerns(entry.index());
         let spare = SpareFlag::default();
         (told, CommitNotifier::new(Box::new(concerns), Box::new(tell), spare))
@@ -245,7 +245,7 @@ mod tests {
         let table = [
             (vec![request(22..22, 21)], [19, 2, 21], late, "committed"),
             (vec![], [19, 2, 20], limits::SPARE_AWAITED, "not committed"),
-            (vec![request(22..31, 21)], [19, 11, 21], Duration::ZERO, "it has to act"),
+            (vec![request(22..31, 21)], [19, 11, 21], Duration::ZERO, "urgent entry"),
         ];
         for (further, sent, after, what) in table {
             tokio::time::advance(limits::NEWS_EAGER).await;
@@ -272,7 +272,7 @@ mod tests {
         let now = Instant::now() + limits::NEWS_EAGER;
         let mut needed = spare_follower(now);
         needed.spare.on_ack(19, 19, false);
-        assert!(needed.spare.is_set(), "committed entries show nothing");
+        assert!(needed.spare.is_set(), "acks of committed entries are ignored");
         needed.spare.on_ack(19, 18, false);
         assert!(needed.pass(request(20..21, 19), now).is_some());
         let later = now + limits::NEWS_LATE_BUSY;
@@ -286,7 +286,7 @@ mod tests {
         let left = news.filter(futures_util::stream::iter(requests));
         let left: Vec<usize> = left.map(|request| request.entries.len()).collect().await;
         assert_eq!(left, [0, 1, 2]);
-        assert_eq!(*told.lock().expect("alone"), [5]);
+        assert_eq!(*told.lock().expect("not poisoned"), [5]);
     }
 
     #[test]
@@ -297,16 +297,16 @@ mod tests {
         let mut pass = |request, now| news.pass(request, now).map(|request| index(&request));
         assert_eq!(pass(request(10..11, 9), start), Some(9));
         assert_eq!(pass(request(11..11, 10), start), None);
-        assert_eq!(*told.lock().expect("alone"), [10], "at first all is told");
+        assert_eq!(*told.lock().expect("not poisoned"), [10], "nothing is deferred initially");
         assert_eq!(pass(request(11..12, 10), at(0)), Some(10));
         assert_eq!(pass(request(12..12, 11), at(2)), None);
-        assert_eq!(pass(request(12..13, 11), at(5)), Some(10), "held back");
+        assert_eq!(pass(request(12..13, 11), at(5)), Some(10), "deferred");
         assert_eq!(pass(request(13..13, 12), at(7)), None);
-        assert_eq!(*told.lock().expect("alone"), [10]);
-        assert_eq!(pass(request(13..14, 12), at(52)), Some(12), "long enough");
+        assert_eq!(*told.lock().expect("not poisoned"), [10]);
+        assert_eq!(pass(request(13..14, 12), at(52)), Some(12), "delay elapsed");
         assert_eq!(pass(request(14..21, 12), at(53)), Some(12));
         assert_eq!(pass(request(21..21, 20), at(55)), None);
-        assert_eq!(*told.lock().expect("alone"), [10, 20], "it has to act");
+        assert_eq!(*told.lock().expect("not poisoned"), [10, 20], "urgent entry");
     }
 
     #[tokio::test(start_paused = true)]
@@ -321,6 +321,6 @@ mod tests {
         let waiting = tokio::time::timeout(Duration::from_secs(1), news.next(&mut never));
         assert!(waiting.await.is_err());
         assert!(held.elapsed() >= Duration::from_secs(1));
-        assert_eq!(*told.lock().expect("alone"), [5]);
+        assert_eq!(*told.lock().expect("not poisoned"), [5]);
     }
 }

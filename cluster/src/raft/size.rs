@@ -91,7 +91,7 @@ mod tests {
         }
         let last = 11 + most;
         size.add(last, bytes);
-        let upto = size.purge_target().expect("it is too large");
+        let upto = size.purge_target().expect("over the limit");
         let left = (last - upto) * (64 << 10);
         let marked = limits::LOG_BYTES_KEPT + limits::LOG_MARK_BYTES;
         assert!((limits::LOG_BYTES_KEPT..=marked).contains(&left), "{left}");

@@ -73,9 +73,9 @@ async fn replaced_entries_are_not_reported_as_on_disk() {
     let id = |index| LogId::new(leader, index);
     let entries = (0..=5).map(|index| Entry::new(id(index), EntryPayload::Blank));
     log.blocking_append(entries).await.expect("written");
-    log.save_committed(Some(id(5))).await.expect("noted");
+    log.save_committed(Some(id(5))).await.expect("saved");
     assert_eq!(log.positions().1, Some(id(5)));
-    log.truncate_after(Some(id(2))).await.expect("cut off");
+    log.truncate_after(Some(id(2))).await.expect("truncated");
     assert_eq!(log.positions().1, None);
     let again = (3..=5).map(|index| Entry::new(id(index), EntryPayload::Blank));
     log.blocking_append(again).await.expect("written");
@@ -87,6 +87,6 @@ async fn replaced_entries_are_not_reported_as_on_disk() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_store_passes_the_suite_of_the_library() {
     let builder = Builder::default();
-    Suite::test_store(&builder).await.expect("every test of the suite holds");
+    Suite::test_store(&builder).await.expect("the suite passes");
     tokio::task::block_in_place(|| builder.closed());
 }

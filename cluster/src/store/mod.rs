@@ -353,7 +353,7 @@ mod tests {
 
     #[test]
     fn compaction_gives_way_to_calls() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let store = Store::open(folder.path()).expect("opened");
         store.db().put(b"key", b"value").expect("written");
         store.db().compact_range::<&[u8], &[u8]>(None, None);

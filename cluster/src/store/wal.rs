@@ -89,7 +89,7 @@ mod tests {
 
     /// Writes three values, damages the log, and reopens the store. Returns which values it has.
     fn reopen_after(size: usize, damage: impl Fn(&mut [u8], usize)) -> Option<[bool; 3]> {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("temporary directory");
         let store = Store::open(dir.path()).expect("new");
         for key in 0..3 {
             let mut batch = WriteBatch::default();
@@ -97,14 +97,14 @@ mod tests {
             store.write(batch, true).expect("written");
         }
         drop(store);
-        let mut files = std::fs::read_dir(dir.path()).expect("a folder").flatten();
+        let mut files = std::fs::read_dir(dir.path()).expect("readable directory").flatten();
         let path = files.find(|file| file.path().extension().is_some_and(|end| end == "log")).expect("a log").path();
         let mut log = std::fs::read(&path).expect("readable");
         let middle_of_last = log.len() - size / 2;
         damage(&mut log, middle_of_last);
         std::fs::write(&path, &log).expect("writable");
         let Ok(store) = Store::open(dir.path()) else {
-            assert!(std::fs::read(&path).expect("readable") == log, "it is left as it was");
+            assert!(std::fs::read(&path).expect("readable") == log, "the log is unmodified");
             return None;
         };
         Some([0, 1, 2].map(|key| store.read(Family::Raft, &[key]).expect("intact").is_some()))

@@ -707,13 +707,13 @@ mod tests {
         };
         let mut longest = Duration::ZERO;
         for at in 1..40_u32 {
-            let pause = pause(true).expect("noted");
+            let pause = pause(true).expect("recorded");
             let whole = Duration::from_millis(100 * (1 << at.min(6))).min(REFUSED_PAUSE_MAX);
             assert!(pause <= whole && pause >= whole.mul_f64(0.79), "{at}: {pause:?}");
             longest = longest.max(pause);
         }
         assert!(longest > Duration::from_secs(4));
         assert_eq!(pause(false), Some(REDIAL_PAUSE));
-        assert!(pause(true) < Some(Duration::from_millis(201)), "from the start");
+        assert!(pause(true) < Some(Duration::from_millis(201)), "the backoff is reset");
     }
 }

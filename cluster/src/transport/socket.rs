@@ -117,7 +117,7 @@ mod tests {
             socket.is_full.fetch_or(is_full, Ordering::Relaxed);
             let began = tokio::time::Instant::now();
             let waiting = std::future::poll_fn(|context| room.as_mut().poll_writable(context));
-            waiting.await.expect("room");
+            waiting.await.expect("writable");
             assert_eq!(began.elapsed(), pause);
         }
     }

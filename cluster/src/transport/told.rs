@@ -47,7 +47,7 @@ mod tests {
         assert!(told.should_log("4 of a", "foreign"), "another peer");
         assert!(told.should_log("3 of a", "not signed"), "another reason");
         told.forget("3 of a");
-        assert!(told.should_log("3 of a", "not signed"), "it had been taken in");
+        assert!(told.should_log("3 of a", "not signed"), "logged again after an accept");
         for n in 0..2 * TOLD_MAX {
             told.should_log(&n.to_string(), "foreign");
         }

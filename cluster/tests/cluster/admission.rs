@@ -23,7 +23,7 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
     assert_eq!(join(&token).expect("join"), 7);
     assert!(matches!(join(&token), Err(JoinError::Used)));
     let taken = block(member.invite(Some(7), minute));
-    assert!(matches!(taken, Err(MemberError::Refused(_))), "a number is given once");
+    assert!(matches!(taken, Err(MemberError::Refused(_))), "node numbers are not reused");
     let next = block(member.invite(None, minute)).expect("invite").to_string();
     assert_eq!(join(&next).expect("join"), 2, "the next free number");
 
@@ -34,7 +34,7 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
         joined.map(|joined| joined.identity.node)
     };
     assert!(matches!(join_as(Some(8)), Err(JoinError::OtherNode(9))));
-    assert_eq!(join_as(Some(9)).expect("the token is good still"), 9);
+    assert_eq!(join_as(Some(9)).expect("the token is still valid"), 9);
 
     let short = block(member.invite(None, Duration::from_millis(1))).expect("invite").to_string();
     std::thread::sleep(Duration::from_millis(5));
@@ -59,7 +59,7 @@ fn admitted_node_is_awaited_until_it_starts() {
     let mut second = joiner(node.cluster());
     assert_eq!(node.cluster().pending_joins(), [2]);
     second.open(|_| {});
-    wait("it has started", || node.cluster().pending_joins().is_empty());
+    wait("the node has started", || node.cluster().pending_joins().is_empty());
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_token_the_cluster_forgot_is_wrong() {
     std::fs::remove_dir_all(node.dir.path().join("store")).expect("wipe");
     std::fs::remove_file(node.dir.path().join("identity/incarnations")).expect("wipe");
     node.open(|_| {});
-    wait("it leads", || node.cluster().leader() == Some(1));
+    wait("the node is the leader", || node.cluster().leader() == Some(1));
     let dir = tempfile::tempdir().expect("directory");
     let joined = identity::join(dir.path(), &token.to_string(), free_address());
     assert!(matches!(joined, Err(JoinError::Wrong)), "{joined:?}");
@@ -85,7 +85,7 @@ fn used_tokens_are_remembered_over_restarts() {
     identity::join(dir.path(), &token.to_string(), free_address()).expect("join");
     node.close();
     node.open(|_| {});
-    wait("it leads", || node.cluster().leader() == Some(1));
+    wait("the node is the leader", || node.cluster().leader() == Some(1));
     let dir = tempfile::tempdir().expect("directory");
     let joined = identity::join(dir.path(), &token.to_string(), free_address());
     assert!(matches!(joined, Err(JoinError::Used)), "{joined:?}");
@@ -130,7 +130,7 @@ fn a_certificate_of_another_cluster_is_refused() {
             if why.contains("certificate")),
         "{refused:?}"
     );
-    assert_eq!(moved.cluster().members().len(), 1, "the stranger did not become a member");
+    assert_eq!(moved.cluster().members().len(), 1, "the foreign node did not become a member");
 }
 
 #[test]
@@ -141,14 +141,14 @@ fn a_removed_node_is_gone_for_good_and_five_vote_at_most() {
     wait("two voters remain", || voters(nodes[1].cluster()) == 2);
     write(nodes[1].cluster(), "still-here");
     nodes[2].open(|_| {});
-    wait("the removed node learns it", || nodes[2].cluster().fence_reason() == Some(FenceReason::Removed));
+    wait("the removed node is fenced", || nodes[2].cluster().fence_reason() == Some(FenceReason::Removed));
     assert_eq!(nodes[0].cluster().members().len(), 2);
     let unknown = block(nodes[1].cluster().remove(9));
     assert!(unknown.is_err());
     let mut late = joiner(nodes[1].cluster());
     assert_eq!(late.dir.path().join("identity").exists().then_some(()), Some(()), "any member admits");
     late.open(|_| {});
-    wait("the newcomer votes", || {
+    wait("the new node is a voter", || {
         let members = late.cluster().members();
         members.iter().any(|member| member.node == 4 && member.role == Role::Voter)
     });

@@ -16,7 +16,7 @@ fn three_nodes_agree_from_whichever_node_proposes() {
         let node = &nodes[turn % 3];
         assert!(write(node.cluster(), &format!("call-{turn:03}=x")).starts_with(&format!("{}@", turn + 1)));
     }
-    wait("every node has applied all", || nodes.iter().all(|node| rows(node.cluster()).len() == 60));
+    wait("every node has applied all entries", || nodes.iter().all(|node| rows(node.cluster()).len() == 60));
     let hashes: Vec<_> = nodes.iter().map(|node| block(node.cluster().state_hash()).expect("hash").1).collect();
     assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]));
     wait("every node holds a lease and sees the others", || {
@@ -34,7 +34,7 @@ fn a_learner_beside_the_only_voter_is_never_declared_dead() {
     let mut learner = common::joiner(node.cluster());
     learner.open(learners);
     let alive = |peer| matches!(node.cluster().liveness(peer), Liveness::Alive { .. });
-    wait("the learner is seen", || alive(2) && learner.cluster().lease_valid());
+    wait("the learner is alive and has a lease", || alive(2) && learner.cluster().lease_valid());
     // Longer than the time for which a lease of an earlier leader would protect it.
     let until = std::time::Instant::now() + Duration::from_millis(1_500);
     while std::time::Instant::now() < until {
@@ -42,7 +42,7 @@ fn a_learner_beside_the_only_voter_is_never_declared_dead() {
         std::thread::sleep(Duration::from_millis(2));
     }
     learner.close();
-    wait("a dead learner is found out", || matches!(node.cluster().liveness(2), Liveness::Dead { .. }));
+    wait("the stopped learner is declared dead", || matches!(node.cluster().liveness(2), Liveness::Dead { .. }));
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn restarted_node_keeps_its_data_and_may_move() {
     assert_eq!(rows(node.cluster()).get("kept").map(String::as_str), Some("1"));
     assert_eq!(node.cluster().incarnation(), incarnation + 1);
     assert_eq!(node.cluster().cluster_id(), id);
-    assert!(write(node.cluster(), "next=2").starts_with("2@"), "the machine was restored");
+    assert!(write(node.cluster(), "next=2").starts_with("2@"), "the state machine was restored");
     let address = node.address.to_string();
     wait("the new address is committed", || node.cluster().members()[0].address == address);
 }
@@ -98,7 +98,7 @@ fn a_restarted_follower_catches_up() {
         write(nodes[writer].cluster(), &format!("while-away-{turn}"));
     }
     nodes[follower].open(|_| {});
-    wait("it has caught up", || rows(nodes[follower].cluster()).len() == 20);
+    wait("the follower has caught up", || rows(nodes[follower].cluster()).len() == 20);
     write(nodes[follower].cluster(), "back");
 }
 
@@ -113,9 +113,9 @@ fn without_quorum_new_work_is_refused_and_leases_run_out() {
     nodes[one].close();
     nodes[two].close();
     let alone = nodes[leader].cluster();
-    wait("the lease of a leader without quorum runs out", || !alone.lease_valid());
+    wait("the lease of a leader without quorum expires", || !alone.lease_valid());
     let outcome = block(alone.propose(b"lost".to_vec(), Duration::from_millis(500)));
-    assert_eq!(outcome, Outcome::NoQuorum, "surely not appended");
+    assert_eq!(outcome, Outcome::NoQuorum, "definitely not appended");
     // The result is also definite when the deadline passes in the middle of an attempt.
     let hurried = (0..2_000).map(|n| async move {
         tokio::time::sleep(Duration::from_micros(250 * n)).await;
@@ -151,7 +151,7 @@ impl PeerHandler for Echo {
 
     fn message(&self, from: u64, body: Vec<u8>) {
         let told = (from, body);
-        TOLD.lock().expect("no panic holds it").push(told);
+        TOLD.lock().expect("not poisoned").push(told);
     }
 }
 
@@ -175,7 +175,7 @@ fn daemons_reach_each_other_with_deadlines() {
     for turn in 0..100_u8 {
         one.send(2, vec![turn]).expect("queued");
     }
-    let arrived = || TOLD.lock().expect("no panic holds it").clone();
+    let arrived = || TOLD.lock().expect("not poisoned").clone();
     wait("all messages arrive", || arrived().len() == 100);
     let expected: Vec<_> = (0..100_u8).map(|turn| (1, vec![turn])).collect();
     assert_eq!(arrived(), expected, "in order");
@@ -190,7 +190,7 @@ fn a_repeated_request_is_answered_and_not_repeated() {
     let second = Duration::from_secs(5);
     let again = block(follower.retry_proposal(request, b"once".to_vec(), second));
     assert_eq!(again, Outcome::Committed(first.into_bytes()));
-    assert!(write(follower, "twice").starts_with("2@"), "the retry counted nothing");
+    assert!(write(follower, "twice").starts_with("2@"), "the retry was not applied again");
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn many_writers_share_entries() {
         futures_util::future::join_all(all).await
     });
     assert!(replies.iter().all(|reply| matches!(reply, Outcome::Committed(_))));
-    wait("it is applied here", || rows(follower).len() == 2_000);
+    wait("the follower has applied all proposals", || rows(follower).len() == 2_000);
     let figures = follower.stats();
     assert!(figures.entries < 500, "2000 proposals took {} entries", figures.entries);
 }
@@ -227,7 +227,7 @@ fn busy_log_loses_nothing_with_a_spare_follower() {
         let ended = nodes[ending].cluster().node();
         nodes[ending].close();
         let left = nodes[(ending + 1) % nodes.len()].cluster();
-        wait("a survivor leads", || left.leader().is_some_and(|leader| leader != ended));
+        wait("a survivor is elected leader", || left.leader().is_some_and(|leader| leader != ended));
         let written = write_for(&nodes, limits::NEWS_LATE_BUSY);
         nodes[ending].open(tune);
         for node in &nodes {

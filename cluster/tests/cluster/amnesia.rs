@@ -9,7 +9,7 @@ use strowger_kit::cluster::{Counter, block, cluster_of, leader_of, rows, wait, w
 use strowger_port::{Outcome, Proposer};
 
 fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("a folder");
+    std::fs::create_dir_all(to).expect("directory created");
     for entry in std::fs::read_dir(from).expect("listed").flatten() {
         let target = to.join(entry.file_name());
         if entry.path().is_dir() {
@@ -40,19 +40,19 @@ fn an_old_copy_put_back_gives_no_majority_to_anybody() {
     let (old, other) = ((leader + 1) % 3, (leader + 2) % 3);
     write(nodes[leader].cluster(), "before");
     nodes[old].close();
-    let copied = tempfile::tempdir().expect("a folder");
+    let copied = tempfile::tempdir().expect("temporary directory");
     copy(nodes[old].dir.path(), copied.path());
     nodes[old].open(|_| {});
     // Only the leader and this node acknowledge this entry.
     nodes[other].close();
     write(nodes[leader].cluster(), "acknowledged");
-    wait("it has it", || rows(nodes[old].cluster()).contains_key("acknowledged"));
+    wait("the node has the entry", || rows(nodes[old].cluster()).contains_key("acknowledged"));
     nodes[old].close();
     put_back(copied.path(), nodes[old].dir.path());
     nodes[old].open(|_| {});
-    wait("it fences itself off", || forgot(nodes[old].cluster()));
+    wait("the node fences itself", || forgot(nodes[old].cluster()));
     let number = nodes[old].cluster().node();
-    wait("the leader tells", || nodes[leader].cluster().amnesiac_nodes() == [number]);
+    wait("the leader reports the data loss", || nodes[leader].cluster().amnesiac_nodes() == [number]);
     // Restarting does not help, although each start increments the incarnation.
     nodes[old].close();
     for _ in 0..3 {
@@ -79,7 +79,7 @@ fn old_copy_of_the_same_incarnation_is_noticed() {
     let leader = leader_of(&nodes);
     let old = (leader + 1) % 3;
     write(nodes[leader].cluster(), "before");
-    let copied = tempfile::tempdir().expect("a folder");
+    let copied = tempfile::tempdir().expect("temporary directory");
     copy(nodes[old].dir.path(), copied.path());
     // A node reports its position to its peers once a second.
     for n in 0..30 {
@@ -89,7 +89,7 @@ fn old_copy_of_the_same_incarnation_is_noticed() {
     nodes[old].close();
     put_back(copied.path(), nodes[old].dir.path());
     nodes[old].open(|_| {});
-    wait("it fences itself off", || forgot(nodes[old].cluster()));
+    wait("the node fences itself", || forgot(nodes[old].cluster()));
     write(nodes[leader].cluster(), "goes-on");
 }
 
@@ -99,17 +99,17 @@ fn restored_founder_learns_of_its_loss_from_the_others() {
     let mut founder = founder;
     write(founder.cluster(), "alone");
     founder.close();
-    let copied = tempfile::tempdir().expect("a folder");
+    let copied = tempfile::tempdir().expect("temporary directory");
     copy(founder.dir.path(), copied.path());
     founder.open(|_| {});
     let mut others: Vec<_> = (0..2).map(|_| common::joiner(founder.cluster())).collect();
     others.iter_mut().for_each(|node| node.open(|_| {}));
-    wait("all vote", || common::voters(founder.cluster()) == 3);
+    wait("all nodes are voters", || common::voters(founder.cluster()) == 3);
     write(founder.cluster(), "together");
     founder.close();
     put_back(copied.path(), founder.dir.path());
     founder.open(|_| {});
-    wait("it fences itself off", || forgot(founder.cluster()));
+    wait("the founder fences itself", || forgot(founder.cluster()));
     write(others[0].cluster(), "goes-on");
 }
 
@@ -131,7 +131,7 @@ fn lost_store_is_not_replaced_by_an_empty_one() {
 fn old_store_is_refused_at_every_start() {
     let mut node = common::founder(|_| {});
     node.close();
-    let copied = tempfile::tempdir().expect("a folder");
+    let copied = tempfile::tempdir().expect("temporary directory");
     copy(&node.dir.path().join("store"), copied.path());
     for _ in 0..2 {
         node.open(|_| {});
@@ -159,11 +159,11 @@ fn node_returns_after_all_its_peers_were_replaced() {
         nodes.push(fresh);
         // The removal below is checked on node 4, whose view is empty until it has the log.
         let all = || [1, 3].map(|node| common::voters(nodes[node].cluster())) == [4; 2];
-        wait("the new one votes", all);
+        wait("the new node is a voter", all);
         let number = nodes[gone].cluster().node();
         // A leader that removes itself may be disconnected before it responds, and one that has just changed the
         // membership rejects the request.
-        wait("it is a member no more", || {
+        wait("the node is removed", || {
             let members = nodes[3].cluster().members();
             let gone = members.iter().all(|member| member.node != number);
             if !gone {
@@ -175,7 +175,7 @@ fn node_returns_after_all_its_peers_were_replaced() {
     }
     write(nodes[3].cluster(), "meanwhile");
     nodes[2].open(|_| {});
-    wait("it catches up", || rows(nodes[2].cluster()).contains_key("meanwhile"));
+    wait("the node catches up", || rows(nodes[2].cluster()).contains_key("meanwhile"));
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn nodes_started_together_confirm_each_other() {
         write(nodes[0].cluster(), &format!("round-{round}"));
         nodes.iter_mut().for_each(common::Node::close);
         nodes.iter_mut().for_each(|node| node.open(|_| {}));
-        wait("a leader", || nodes[0].cluster().leader().is_some());
+        wait("a leader is elected", || nodes[0].cluster().leader().is_some());
     }
     write(nodes[0].cluster(), "after");
     wait("nothing is lost", || rows(nodes[0].cluster()).len() == 4);

@@ -45,7 +45,7 @@ fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
     nodes[2].close();
     fs::write(identity_file(&nodes[2]), &staged).expect("writable");
     nodes[2].open(|_| {});
-    wait("it knows the members", || voters(nodes[2].cluster()) == 3);
+    wait("node 3 has the membership", || voters(nodes[2].cluster()) == 3);
     let versions = block(nodes[2].cluster().ca_versions());
     assert_eq!(versions, [(1, None), (2, None), (3, Some(1))].into());
     let versions = block(nodes[0].cluster().ca_versions());
@@ -71,13 +71,13 @@ fn nodes_join_during_a_rotation() {
     let refused = block(first.cluster().rotate_ca(CaStep::Activate, false));
     assert_eq!(refused, Err(CaError::Unstarted(vec![2])));
     second.open(|_| {});
-    wait("it votes", || voters(second.cluster()) == 2);
+    wait("the second node is a voter", || voters(second.cluster()) == 2);
     step(&second, CaStep::Activate);
 
     join(&before[0]).expect("the previous CA is still trusted");
-    wait("the forced step", || block(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok());
+    wait("the forced step succeeds", || block(first.cluster().rotate_ca(CaStep::Retire, true)).is_ok());
     assert!(matches!(join(&before[1]), Err(JoinError::Foreign { .. })));
-    let joined = join(&during).expect("it pins the new CA");
+    let joined = join(&during).expect("the token pins the new CA");
     assert_eq!(joined.derive_key("secrets"), key);
     assert_eq!(joined.ca_bundle(), second.cluster().keyring().identity().ca_bundle());
 }

@@ -16,7 +16,7 @@ fn child_node() {
 /// Transfers leadership to node 1, which runs in a child process, and waits until the others' crash detectors are
 /// connected to it.
 fn child_leads(nodes: &[Node]) {
-    wait("the child leads", || {
+    wait("the child is the leader", || {
         for node in nodes {
             if node.cluster().leader() == Some(node.cluster().node()) {
                 common::block(node.cluster().transfer_leader(1));
@@ -88,11 +88,11 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         process.wait().expect("wait");
 
         let figures = nodes[0].cluster().stats();
-        assert_eq!(figures.term, term + 1, "one election settled it");
+        assert_eq!(figures.term, term + 1, "exactly one election");
         let now: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
-        assert!(now > forced, "a survivor stood without waiting for the lease");
+        assert!(now > forced, "a survivor campaigned without waiting for the lease");
         // Another survivor may have detected the crash first and started the election.
-        wait("the death was certain here as well", || {
+        wait("this node confirms the crash too", || {
             std::iter::from_fn(|| events.try_recv().ok()).any(|event| {
                 matches!(event, ClusterEvent::Liveness { node: 1, liveness: Liveness::Dead { certain: true, .. } })
             })

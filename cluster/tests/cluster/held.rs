@@ -20,23 +20,23 @@ fn held_rows_are_written_when_somebody_needs_them() {
     write(cluster, "private-1");
     assert!(!is_stored(cluster, "private-1"));
     write(cluster, "public");
-    assert!(is_stored(cluster, "private-1"), "with a row that is read");
+    assert!(is_stored(cluster, "private-1"), "flushed with a public row");
 
     let reply = write(cluster, "private-2");
     let copy = block(cluster.copy_rows()).expect("a copy");
     assert_eq!(reply, format!("4@{}", copy.position().index));
-    assert!(is_stored(cluster, "private-2"), "for a backup");
+    assert!(is_stored(cluster, "private-2"), "flushed for a backup");
     drop(copy);
 
     for _ in 0..limits::HELD_ENTRIES_MAX {
         write(cluster, "private-3");
     }
-    assert!(is_stored(cluster, "private-3"), "when they are many");
+    assert!(is_stored(cluster, "private-3"), "flushed at the buffer limit");
 
     write(cluster, "private-4");
     node.close();
     node.open(|_| {});
-    assert!(is_stored(node.cluster(), "private-4"), "at the end");
+    assert!(is_stored(node.cluster(), "private-4"), "flushed at shutdown");
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn reopen(node: &mut Node, reads: u32) -> Result<(), OpenError> {
 /// the entry.
 fn is_refused(node: &mut Node) {
     match reopen(node, 1) {
-        Ok(()) => wait("it fences itself off", || is_too_old(node)),
+        Ok(()) => wait("the node fences itself", || is_too_old(node)),
         Err(error) => {
             let too_old = matches!(error, OpenError::FencedOff(FenceReason::TooOld(2)));
             assert!(too_old, "{error:?}");
@@ -34,7 +34,7 @@ fn is_refused(node: &mut Node) {
 fn with_an_older_one() -> (Vec<Node>, usize) {
     let mut nodes = cluster_of(3, small_log);
     let old = (leader_of(&nodes) + 1) % 3;
-    reopen(&mut nodes[old], 1).expect("level 1 is read");
+    reopen(&mut nodes[old], 1).expect("level 1 is supported");
     write(nodes[old].cluster(), "before");
     (nodes, old)
 }
@@ -44,7 +44,7 @@ fn older_program_stops_and_newer_one_continues() {
     let (mut nodes, old) = with_an_older_one();
     let other = (old + 1) % 3;
     write(nodes[other].cluster(), "level=2");
-    wait("it fences itself off", || is_too_old(&nodes[old]));
+    wait("the old node fences itself", || is_too_old(&nodes[old]));
     let kept = rows(nodes[old].cluster());
     let before = kept.contains_key("before") && !kept.contains_key("level");
     assert!(before, "{kept:?}");
@@ -52,13 +52,13 @@ fn older_program_stops_and_newer_one_continues() {
     // This happens at every start, because the entry is in its log.
     is_refused(&mut nodes[old]);
     is_refused(&mut nodes[old]);
-    reopen(&mut nodes[old], 2).expect("level 2 is read");
-    wait("it has everything", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
+    reopen(&mut nodes[old], 2).expect("level 2 is supported");
+    wait("the node catches up", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
     // The rows are at level 2 now, so the older build does not even start.
-    let refused = reopen(&mut nodes[old], 1).expect_err("its rows are of level 2");
+    let refused = reopen(&mut nodes[old], 1).expect_err("the rows are at level 2");
     let too_old = matches!(refused, OpenError::FencedOff(FenceReason::TooOld(2)));
     assert!(too_old, "{refused:?}");
-    reopen(&mut nodes[old], 2).expect("level 2 is read");
+    reopen(&mut nodes[old], 2).expect("level 2 is supported");
     write(nodes[old].cluster(), "goes-on");
 }
 
@@ -70,7 +70,7 @@ fn older_program_refuses_a_newer_snapshot() {
     write(nodes[other].cluster(), "level=2");
     let leader = nodes.iter().filter_map(|node| node.cluster.as_ref());
     let mut leader = leader.filter(|cluster| cluster.leader() == Some(cluster.node()));
-    let leader = leader.next().expect("somebody leads");
+    let leader = leader.next().expect("a leader");
     for turn in 0..60 {
         write(leader, &format!("row-{turn}"));
     }
@@ -78,10 +78,10 @@ fn older_program_refuses_a_newer_snapshot() {
     for turn in 0..30 {
         write(leader, &format!("more-{turn}"));
     }
-    reopen(&mut nodes[old], 1).expect("its rows are of level 1");
-    wait("it fences itself off", || is_too_old(&nodes[old]));
-    reopen(&mut nodes[old], 2).expect("level 2 is read");
-    wait("it has everything", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
+    reopen(&mut nodes[old], 1).expect("the rows are at level 1");
+    wait("the old node fences itself", || is_too_old(&nodes[old]));
+    reopen(&mut nodes[old], 2).expect("level 2 is supported");
+    wait("the node catches up", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
 }
 
 fn fingerprint(name: &'static str) -> impl Fn(&mut ClusterConfig) {
@@ -103,8 +103,8 @@ fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
     nodes[odd].close();
     write(nodes[leader].cluster(), "meanwhile");
     nodes[odd].open(fingerprint("b"));
-    wait("it is refused", || is_incompatible(&nodes[odd]));
-    wait("the leader names its build", || {
+    wait("the node is rejected", || is_incompatible(&nodes[odd]));
+    wait("the leader reports the incompatible build", || {
         let refused = nodes[leader].cluster().incompatible_nodes();
         refused.iter().any(|(_, build)| build.version == "dev+b")
     });
@@ -112,7 +112,7 @@ fn another_open_level_gets_no_entry_and_may_return_with_the_right_build() {
     assert!(!rows(nodes[odd].cluster()).contains_key("meanwhile"));
     nodes[odd].close();
     nodes[odd].open(fingerprint("a"));
-    wait("it catches up", || rows(nodes[odd].cluster()).contains_key("after"));
+    wait("the node catches up", || rows(nodes[odd].cluster()).contains_key("after"));
     assert_eq!(nodes[leader].cluster().incompatible_nodes(), []);
 }
 
@@ -124,7 +124,7 @@ fn after_a_full_stop_the_build_of_the_majority_wins() {
     for (node, name) in nodes.iter_mut().zip(["a", "b", "b"]) {
         node.open(fingerprint(name));
     }
-    wait("the forgotten node is refused", || is_incompatible(&nodes[0]));
+    wait("the node with the old build is rejected", || is_incompatible(&nodes[0]));
     wait("the others serve", || nodes[1].cluster().lease_valid());
     write(nodes[1].cluster(), "after");
     assert!(rows(nodes[1].cluster()).contains_key("before"));

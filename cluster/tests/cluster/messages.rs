@@ -32,7 +32,7 @@ fn first_message_to_a_restarted_node_arrives() {
         let (inbox, messages) = mpsc::channel();
         nodes[2].cluster().set_handler(Arc::new(Inbox(inbox)));
         let sender = nodes[0].cluster();
-        wait("the receiver answers", || {
+        wait("the receiver responds", || {
             let call = sender.call(receiver, RequestPriority::Control, Vec::new(), Duration::from_secs(1));
             block(call).is_ok()
         });

@@ -29,7 +29,7 @@ fn recovered(entries_lost: usize) {
     for key in keys {
         write(nodes[0].cluster(), key);
     }
-    wait("the other has them", || rows(nodes[1].cluster()).len() == keys.len());
+    wait("the second node has all rows", || rows(nodes[1].cluster()).len() == keys.len());
     for node in &mut nodes {
         node.close();
     }
@@ -38,7 +38,7 @@ fn recovered(entries_lost: usize) {
     if entries_lost > 0 {
         cut_off(&data, entries_lost);
     }
-    let found = offline::recover(&data, |_| Vec::new()).expect("it recovers");
+    let found = offline::recover(&data, |_| Vec::new()).expect("recovery succeeds");
     assert_eq!(found.lost.len(), 1, "{found:?}");
     // Start it twice: the second start must work with the data that the first has written.
     for life in ["first", "second"] {
@@ -47,7 +47,7 @@ fn recovered(entries_lost: usize) {
             config.log_kept = 2;
         });
         let cluster = survivor.cluster();
-        wait("it leads alone", || voters(cluster) == 1 && cluster.lease_valid());
+        wait("the survivor leads as the only voter", || voters(cluster) == 1 && cluster.lease_valid());
         let kept = rows(cluster);
         assert!(keys.iter().all(|key| kept.contains_key(*key)), "{kept:?}");
         for turn in 0..12 {

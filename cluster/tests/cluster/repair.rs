@@ -20,7 +20,7 @@ fn assert_repaired(nodes: &mut [Node]) {
     write(nodes[0].cluster(), "back");
     nodes[1].close();
     write(nodes[2].cluster(), "needs-its-vote");
-    wait("it has all rows", || rows(nodes[0].cluster()) == rows(nodes[2].cluster()));
+    wait("the node has all rows", || rows(nodes[0].cluster()) == rows(nodes[2].cluster()));
     scrub(nodes[0].cluster()).expect("intact");
     assert!(nodes[2].cluster().unavailable_nodes().is_empty());
 }
@@ -35,7 +35,7 @@ fn interrupted_repair_resumes() {
     nodes[0].close();
     flip(nodes[0].dir.path(), "crm", b"row-20");
     nodes[0].open(|_| {});
-    wait("the scrub fences it", || scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some());
+    wait("the scrub fences the node", || scrub(nodes[0].cluster()).is_err() && nodes[0].cluster().fence_reason().is_some());
     nodes[0].close();
 
     let seen = RefCell::new(Vec::new());

@@ -30,13 +30,13 @@ fn damaged_row_fences_off_only_its_node() {
     let mut nodes = cluster_of(3, |_| {});
     write(nodes[0].cluster(), "victim=precious");
     let rotten = (leader_of(&nodes) + 1) % 3;
-    wait("it has the row", || common::rows(nodes[rotten].cluster()).len() == 1);
+    wait("the node has the row", || common::rows(nodes[rotten].cluster()).len() == 1);
     nodes[rotten].close();
     flip(nodes[rotten].dir.path(), "crm", b"victim");
     nodes[rotten].open(|_| {});
     let bad = nodes[rotten].cluster();
     assert_eq!(bad.rows().get(Table::Call, b"victim"), Some(b"precious".to_vec()));
-    assert_eq!(bad.rows().get(Table::Cdr, b"victim"), None, "rot is not served");
+    assert_eq!(bad.rows().get(Table::Cdr, b"victim"), None, "a corrupt row is not served");
     assert!(bad.read_guard().is_cancelled(), "before the read returns");
     let proposal = bad.propose(b"nothing-found".to_vec(), Duration::from_millis(100));
     assert_eq!(common::block(proposal), Outcome::NoQuorum);
@@ -45,12 +45,12 @@ fn damaged_row_fences_off_only_its_node() {
         strict::enable();
         rows.scan(Table::Cdr, b"", None, 10)
     });
-    assert!(job.join().is_err(), "a job gets no empty page");
-    wait("it fences itself off", || matches!(bad.fence_reason(), Some(FenceReason::Store(_))));
+    assert!(job.join().is_err(), "a strict reader unwinds instead of seeing an empty page");
+    wait("the node fences itself", || matches!(bad.fence_reason(), Some(FenceReason::Store(_))));
     assert!(!bad.lease_valid());
     let other = nodes[(rotten + 1) % 3].cluster();
     write(other, "goes-on");
-    wait("its peer knows the cause", || other.unavailable_nodes().get(&bad.node()) == bad.unavailable().as_ref());
+    wait("the peer reports the cause", || other.unavailable_nodes().get(&bad.node()) == bad.unavailable().as_ref());
     nodes[rotten].close();
     let reopened = nodes[rotten].try_open(|_| {}, common::Counter::default());
     assert!(matches!(reopened, Err(OpenError::StillFenced(why)) if why.starts_with("SW0401")));

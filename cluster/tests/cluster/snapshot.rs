@@ -31,7 +31,7 @@ fn with_one_far_behind() -> (Vec<common::Node>, usize) {
         .iter()
         .filter_map(|node| node.cluster.as_ref())
         .find(|cluster| cluster.leader() == Some(cluster.node()))
-        .expect("somebody leads");
+        .expect("a leader");
     common::block(leader.trigger_snapshot());
     // The log is purged after the snapshot is taken; a few more entries give it time for that.
     for turn in 0..30 {
@@ -47,14 +47,14 @@ fn a_node_far_behind_gets_a_snapshot() {
     let other = (late + 1) % 3;
     let guard = nodes[late].cluster().read_guard();
     let is_before_snapshot = nodes[late].cluster().stats().snapshots_begun == 0;
-    wait("it has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
+    wait("the node has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
     // One snapshot is enough. If the leader purges more of its log meanwhile, a second one
     // follows. A snapshot is counted after its rows can be read.
     wait("a snapshot was installed", || nodes[late].cluster().stats().snapshots_installed > 0);
     let figures = nodes[late].cluster().stats();
     assert!(figures.snapshots_begun >= figures.snapshots_installed);
-    assert!(guard.is_cancelled() || !is_before_snapshot, "reads that overlap the installation are void");
-    wait("it is available again", || {
+    assert!(guard.is_cancelled() || !is_before_snapshot, "reads that overlap the installation are invalidated");
+    wait("the node is available again", || {
         nodes[late].cluster().unavailable().is_none() && !nodes[late].cluster().read_guard().is_cancelled()
     });
     let secrets = |node: usize| nodes[node].cluster().rows().secrets_version();
@@ -63,7 +63,7 @@ fn a_node_far_behind_gets_a_snapshot() {
     write(nodes[late].cluster(), "goes-on");
     nodes[late].close();
     nodes[late].open(small_log);
-    wait("it goes on after a restart", || rows(nodes[late].cluster()).contains_key("goes-on"));
+    wait("the row survives a restart", || rows(nodes[late].cluster()).contains_key("goes-on"));
 }
 
 #[test]
@@ -74,11 +74,11 @@ fn killed_installation_is_finished_at_next_start() {
     let mut process = child::spawn("snapshot::child_node", &dir, address, &crash);
     child::is_up(&mut process);
     let status = process.wait().expect("wait");
-    assert!(!status.success(), "the child died at the crash point");
+    assert!(!status.success(), "the child aborted at the crash point");
     nodes[late].open(small_log);
     assert!(rows(nodes[late].cluster()).contains_key("gone-later"), "the rows were complete before the node was open");
     let other = (late + 1) % 3;
-    wait("it has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
+    wait("the node has the same rows", || rows(nodes[late].cluster()) == rows(nodes[other].cluster()));
     write(nodes[late].cluster(), "goes-on");
 }
 
@@ -90,7 +90,7 @@ fn lost_snapshot_file_is_reported_at_start() {
     let mut process = child::spawn("snapshot::child_node", &dir, address, &crash);
     child::is_up(&mut process);
     process.wait().expect("wait");
-    std::fs::remove_file(dir.join("snapshot.received")).expect("it was there");
+    std::fs::remove_file(dir.join("snapshot.received")).expect("the file exists");
     let mut config = common::config(&dir, address);
     small_log(&mut config);
     let opened = strowger_cluster::Cluster::open(config, common::Counter::default());

@@ -13,7 +13,7 @@ fn usual(_: &mut ClusterConfig) {}
 /// The files under `dir` that contain the key or its value.
 fn telling(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let files = std::fs::read_dir(folder).expect("a folder").flatten();
+    let files = std::fs::read_dir(folder).expect("readable directory").flatten();
     for path in files.map(|file| file.path()) {
         if path.is_dir() {
             found.extend(telling(&path));
@@ -34,17 +34,17 @@ fn telling(folder: &Path) -> Vec<PathBuf> {
 
 fn wipes(node: &Node, upto: u64) {
     let cluster = node.cluster();
-    wait("it is wiped", || block(cluster.wipe(upto)).expect("the disk is whole"));
+    wait("the wipe completes", || block(cluster.wipe(upto)).expect("no store error"));
     assert!(cluster.wiped_index() >= upto);
     // RocksDB deletes compacted files shortly afterwards.
-    wait("nothing tells of it", || telling(node.dir.path()).is_empty());
+    wait("no file contains the data", || telling(node.dir.path()).is_empty());
 }
 
 #[test]
 fn deleted_data_leaves_the_disk_of_every_node() {
     let mut nodes = cluster_of(3, usual);
     write(nodes[0].cluster(), &format!("{KEY}={VALUE}"));
-    wait("all have it", || {
+    wait("all nodes have the row", || {
         let mut all = nodes.iter();
         all.all(|node| rows(node.cluster()).contains_key(KEY))
     });
@@ -55,7 +55,7 @@ fn deleted_data_leaves_the_disk_of_every_node() {
     let index = reply.split_once('@').expect("count and index").1;
     let index: u64 = index.parse().expect("a number");
     for node in nodes.iter().filter(|node| node.cluster.is_some()) {
-        wait("it is deleted", || *node.cluster().applied().borrow() >= index);
+        wait("the deletion is applied", || *node.cluster().applied().borrow() >= index);
         assert!(!telling(node.dir.path()).is_empty());
         let cluster = node.cluster();
         assert!(cluster.has_pending_wipe().expect("readable"));
@@ -65,12 +65,12 @@ fn deleted_data_leaves_the_disk_of_every_node() {
     // The entries that it needs have been purged, so it gets a snapshot.
     nodes[late].open(usual);
     let cluster = nodes[late].cluster();
-    wait("it is deleted", || *cluster.applied().borrow() >= index);
+    wait("the deletion is applied", || *cluster.applied().borrow() >= index);
     assert!(!telling(nodes[late].dir.path()).is_empty());
     let continues = cluster.journal().expect("readable").continues(before.index, before);
     assert!(!continues, "a snapshot starts a new journal");
     wipes(&nodes[late], index);
     nodes[late].close();
     nodes[late].open(usual);
-    assert_eq!(nodes[late].cluster().wiped_index(), index, "it remembers");
+    assert_eq!(nodes[late].cluster().wiped_index(), index, "the position is persisted");
 }

@@ -115,7 +115,7 @@ impl Bench {
     pub(super) fn leg(&self, call: CallId, is_meant: impl Fn(&LegRole) -> bool) -> LegId {
         let legs = self.context.state.read().calls[&call].legs.clone();
         let found = legs.iter().find(|leg| is_meant(&leg.role));
-        found.expect("the call has such a leg").id
+        found.expect("matching leg").id
     }
 
     /// The caller cancels an unanswered call.
@@ -286,7 +286,7 @@ async fn calls_and_customers_are_seen_by_those_concerned() {
 
     let null = Value::Null;
     let card = "/v1/customers/C1";
-    assert_eq!(bench.status(&own, "GET", card, &null).await.0, 403, "it rings");
+    assert_eq!(bench.status(&own, "GET", card, &null).await.0, 403, "hidden while the call is ringing");
     bench.agent_answers(call).await;
     let hang_up = json!({"id": "x", "type": "call_hangup", "call": call.to_string()});
     for (token, sees) in [(&other, false), (&stranger, false), (&leader, true), (&own, true)] {
@@ -462,7 +462,7 @@ async fn revoked_token_is_refused_and_its_stream_closed() {
     assert_eq!(text_at(&outcome, "/author"), "amy");
     let listed = bench.get("/v1/tokens").await;
     assert_eq!(text_at(&listed, "/0/name"), "amy");
-    assert!(!listed.to_string().contains(&token), "the list shows no secret");
+    assert!(!listed.to_string().contains(&token), "the listing must not expose the secret");
     assert_eq!(bench.ask("DELETE", "/v1/tokens/amy", None).await.0, 200);
     assert_eq!(bench.status(&token, "GET", "/v1/agents", &Value::Null).await.0, 401);
     assert_eq!(events.closed().await, 4001);
@@ -491,7 +491,7 @@ async fn a_token_and_its_stream_end_in_time() {
     let bench = Bench::with_site().await;
     let token = bench.token(json!({"role": "reader", "days": 1})).await;
     let mut rows: Vec<_> = bench.context.state.read().tokens.values().cloned().collect();
-    let mut spec = rows.pop().expect("just made").spec;
+    let mut spec = rows.pop().expect("the new token").spec;
     spec.name = "short".to_owned();
     let create = Command::TokenCreate { spec, lasts_ms: Some(700), options: Default::default() };
     let given = Command::Given(AuthoredCommand {

@@ -94,7 +94,7 @@ async fn agent_fills_in_a_key_field_and_no_other() {
     let shown = desk(&bench, &own).await;
     let standing = &shown["card"]["standing"];
     let open = (&standing["missing"], &standing["unconfirmed"]);
-    assert_eq!(open, (&json!([]), &json!([])), "the agent has asked: {shown}");
+    assert_eq!(open, (&json!([]), &json!([])), "the agent has confirmed the field: {shown}");
 
     // An API client overwrites the value, so it needs confirming again.
     let written = json!({"name": "Ann", "fields": {"region": "south"}});
@@ -166,7 +166,7 @@ async fn agent_writes_a_lead_down_piece_by_piece() {
         "next": ""});
     assert_eq!(give(&bench, &own, nothing).await, 200);
     let leads = bench.get("/v1/records/lead?customer=C1").await;
-    assert_eq!(leads, json!([]), "nothing is left of it");
+    assert_eq!(leads, json!([]), "clearing all fields deletes the lead");
     bench.context.stop.cancel();
 }
 
@@ -240,7 +240,7 @@ async fn case_is_kept_as_typed_and_written_with_the_end() {
     assert_eq!(text_at(&shown, "/draft/call"), call);
     assert_eq!(text_at(&shown, "/draft/case/fields/product"), "WM-7");
     let none = bench.get("/v1/cases").await;
-    assert_eq!(none["cases"], json!([]), "it is not written yet");
+    assert_eq!(none["cases"], json!([]), "a draft creates no case");
     let mut wrong = draft;
     wrong["outcome"] = json!("order");
     assert_eq!(give(&bench, &own, wrong).await, 400);

@@ -50,7 +50,7 @@ async fn exchange() -> Bench {
 async fn exchange_with(more: &str) -> Bench {
     let bench = bench().await;
     let (_, example) = PAGE.split_once("```toml\n").expect("the page has an example");
-    let (example, _) = example.split_once("```").expect("it has an end");
+    let (example, _) = example.split_once("```").expect("the code block is closed");
     assert!(example.contains(SEASON), "{example}");
     // The example's customers are in Germany.
     let own = SITE.replace("[tenant]\n", "[tenant]\ncountries = [\"DE\"]\n");
@@ -110,7 +110,7 @@ async fn call_for_case(bench: &Bench, own: &str) {
     }
     let others = format!("/v1/cases/{}", cases[1]);
     let seen = bench.status(own, "GET", &others, &Value::Null).await;
-    assert_eq!(seen.0, 404, "the customer is not at hand");
+    assert_eq!(seen.0, 404, "not in a call with the customer");
     let back = json!({"id": "6", "type": "case_call", "case": cases[0]});
     for wanted in [200, 409] {
         let given = bench.status(own, "POST", "/v1/commands", &back).await;

@@ -35,13 +35,13 @@ async fn complaint_is_kept_from_the_talk_until_it_is_closed() {
         "note": "wants it today", "done": false, "case": {"kind": "complaint",
             "subject": "It leaks", "fields": {"product": "WM-7"}, "call_back": "2 hours"}});
     let given = bench.status(&other, "POST", "/v1/commands", &end).await;
-    assert_eq!(given.0, 403, "it is not the talk of that agent");
+    assert_eq!(given.0, 403, "the call belongs to another agent");
     let (status, _, text) = bench.ask_as(Some(&own), "POST", "/v1/commands", Some(&end)).await;
     assert_eq!(status, 200, "{text}");
 
     let page = bench.get("/v1/cases?customer=ann").await;
     let cases = page["cases"].as_array().map(Vec::len);
-    assert_eq!(cases, Some(1), "the outcome opens no other: {page}");
+    assert_eq!(cases, Some(1), "the outcome must not open a second case: {page}");
     for (place, wanted) in [
         ("/cases/0/subject", "It leaks"),
         ("/cases/0/owner", "agent:c1"),

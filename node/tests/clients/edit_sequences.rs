@@ -130,7 +130,7 @@ impl Run {
         let Reply::Token { token, .. } =
             world.propose(Command::TokenCreate { spec: scope.clone(), lasts_ms: None, options: Default::default() })
         else {
-            panic!("the token is refused");
+            panic!("token creation failed");
         };
         Self { world, scope, author: Author::Token(token), versions: vec![first] }
     }

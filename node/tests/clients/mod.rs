@@ -77,15 +77,15 @@ impl Bench {
         let path = "/v1/clients/acme/statements/now";
         let (status, statement, text) = ask(path).await;
         assert_eq!((status, &statement["is_over"]), (200, &json!(false)), "{text}");
-        assert_eq!(statement["costs"], json!([]), "that is not for the company");
+        assert_eq!(statement["costs"], json!([]), "costs are hidden from the client");
         let wallboard = self.token(json!({"role": "reader"})).await;
         let (_, seen, text) = self.ask_as(Some(&wallboard), "GET", path, None).await;
-        assert_eq!(seen["costs"], json!([]), "guests pass by: {text}");
+        assert_eq!(seen["costs"], json!([]), "costs are hidden from wallboards: {text}");
         let house = self.get(path).await;
         assert_eq!(text_at(&house, "/costs/0/price"), "0.40", "{house}");
         let figures = statement["figures"].as_array().into_iter().flatten();
         let mut abandoned = figures.filter(|one| text_at(one, "/name") == "abandoned");
-        let abandoned = abandoned.next().expect("it is shown");
+        let abandoned = abandoned.next().expect("abandoned is listed");
         assert_eq!(abandoned["value"], json!(1));
         // Use the paged endpoint, which returns the same list unchunked. Other responses mask numbers for a reader
         // token.
@@ -98,15 +98,15 @@ impl Bench {
             let state = self.context.state.read();
             BillingMonth::containing(&state, &ClientName::from("acme"), state.meta.now)
         };
-        let month = month.expect("there is a site");
+        let month = month.expect("site applied");
         let sent = async || {
             let sending = statements::finalise(&self.context, month.clone()).await;
             let reader = StatementAudience { language: Language::En, sees_costs: false };
-            sending.expect("kept").view(reader)
+            sending.expect("statement stored").view(reader)
         };
         let first = sent().await;
         self.caller_leaves(live).await;
-        assert_eq!(sent().await, first, "the next attempt sends the same");
+        assert_eq!(sent().await, first, "a retry sends the same statement");
         let (_, later, text) = ask(path).await;
         let changes = later["changes"].as_array().into_iter().flatten();
         let mut changes = changes.map(|one| [text_at(one, "/sent"), text_at(one, "/now")]);
@@ -127,7 +127,7 @@ impl Bench {
             self.caller_leaves(over).await;
             calls.push([live, over]);
         }
-        calls.try_into().expect("two companies")
+        calls.try_into().expect("two clients")
     }
 }
 

@@ -43,10 +43,10 @@ impl Web {
                 let lines = BufReader::new(&stream).lines().map_while(Result::ok);
                 let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
                 let head = head.join("\n").to_ascii_lowercase();
-                let (status, state, file) = *own.file.lock().expect("nobody panicked");
+                let (status, state, file) = *own.file.lock().expect("not poisoned");
                 let is_known = status == 200 && head.contains(&format!("if-none-match: \"{state}\""));
                 let (status, file) = if is_known { (304, "") } else { (status, file) };
-                own.asked.lock().expect("nobody panicked").push(head);
+                own.asked.lock().expect("not poisoned").push(head);
                 let length = file.len();
                 let answer = format!(
                     "HTTP/1.1 {status} X\r\nETag: \"{state}\"\r\nContent-Length: {length}\r\n\
@@ -60,7 +60,7 @@ impl Web {
     }
 
     fn has(&self, status: u16, state: &'static str, file: &'static str) {
-        *self.file.lock().expect("nobody panicked") = (status, state, file);
+        *self.file.lock().expect("not poisoned") = (status, state, file);
     }
 }
 
@@ -77,7 +77,7 @@ impl Bench {
         let now = self.context.state.read().meta.now.plus(days * DAY_MS);
         sync::run_once(&self.context, now, told).await;
         let copies = self.get("/v1/copies").await;
-        copies.get(0).cloned().expect("the site has one")
+        copies.get(0).cloned().expect("one configured sync")
     }
 
     async fn city(&self, customer: &str) -> String {
@@ -106,21 +106,21 @@ async fn a_table_on_a_web_server_is_copied_when_it_changes() {
     let patch = json!({"fields": {"city": "Beijing", "note": "kind"}});
     assert_eq!(bench.ask("PATCH", "/v1/customers/C1", Some(&patch)).await.0, 200);
     let copy = bench.copied(0, told).await;
-    assert_eq!(counts(&copy), [3, 2, 0, 1], "it is not due yet");
+    assert_eq!(counts(&copy), [3, 2, 0, 1], "the sync is not due yet");
     web.has(200, "b", "id,name,number,city\nC1,Li,+861062345678,Xian\nC2,Wu,,\n");
     let copy = bench.copied(1, told).await;
     assert_eq!(counts(&copy), [2, 1, 0, 0], "{copy}");
-    assert_eq!(bench.city("C1").await, "Beijing", "its row is the same as before");
-    assert_eq!(bench.city("C3").await, "Wuhan", "nobody is removed");
-    assert_eq!(counts(&bench.copied(2, told).await), [0; 4], "the file is the same");
+    assert_eq!(bench.city("C1").await, "Beijing", "an unchanged row must not overwrite local edits");
+    assert_eq!(bench.city("C3").await, "Wuhan", "a sync never deletes customers");
+    assert_eq!(counts(&bench.copied(2, told).await), [0; 4], "the file is unchanged");
     web.has(200, "c", "id,city\nC1,Lhasa\n");
     assert_eq!(counts(&bench.copied(3, told).await), [1, 0, 1, 0]);
     let card = bench.get("/v1/customers/C1").await;
     let kept = ["/name", "/fields/city", "/fields/note"].map(|field| text_at(&card, field));
-    assert_eq!(kept, ["Li", "Lhasa", "kind"], "other columns stay");
-    let asked = web.asked.lock().expect("nobody panicked").clone();
+    assert_eq!(kept, ["Li", "Lhasa", "kind"], "other columns are preserved");
+    let asked = web.asked.lock().expect("not poisoned").clone();
     let is_conditional: Vec<bool> = asked.iter().map(|head| head.contains("if-none-match")).collect();
-    assert_eq!(is_conditional, [false, false, true, true], "not while a row is refused");
+    assert_eq!(is_conditional, [false, false, true, true], "no conditional request while a row is rejected");
     bench.context.stop.cancel();
 }
 
@@ -154,7 +154,7 @@ async fn a_table_that_cannot_be_copied_harms_nothing_and_is_told() {
     };
     assert_eq!(alarms(), 1);
     bench.copied(0, told).await;
-    assert_eq!(alarms(), 0, "it is over");
+    assert_eq!(alarms(), 0, "the alarm has cleared");
     bench.context.stop.cancel();
 }
 
@@ -166,12 +166,12 @@ impl Program {
     pub(super) async fn start(folder: &Path, address: SocketAddr, sections: &str) -> Self {
         let config = format!("[strowger-sql]\nlisten = {address}\nsecret_file = own.secret\n{sections}");
         for (name, text) in [("sql.ini", config.as_str()), ("own.secret", "geheim\n")] {
-            std::fs::write(folder.join(name), text).expect("it is writable");
+            std::fs::write(folder.join(name), text).expect("writable directory");
         }
         let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/dist/sql/strowger-sql");
         let mut python = Command::new("python3");
         let started = python.current_dir(folder).args([program, "sql.ini"]).spawn();
-        let program = Self(started.expect("it runs"));
+        let program = Self(started.expect("connector started"));
         for _ in 0..500 {
             if tokio::net::TcpStream::connect(address).await.is_ok() {
                 break;
@@ -200,7 +200,7 @@ pub(super) fn sql(folder: &Path, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_of_a_database_is_copied_with_what_has_changed() {
     let (bench, told) = (bench().await, &mut BTreeSet::new());
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     sql(
         folder.path(),

@@ -131,7 +131,7 @@ async fn a_desk_goes_with_the_call_from_ring_to_outcome() {
         let state = bench.context.state.read();
         let mut legs = state.calls[&id].legs.iter();
         let answers = |leg: &&LegRow| leg.answers;
-        legs.find(answers).expect("the phone is called anew").id
+        legs.find(answers).expect("a new auto-answer leg").id
     };
     let caller = bench.leg(id, |role| *role == LegRole::Caller);
     bench.observe(id, vec![ended(rings)]).await;

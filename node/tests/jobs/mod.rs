@@ -19,7 +19,7 @@ pub async fn loop_until<T>(check: impl AsyncFn() -> Option<T>) -> T {
             sleep(Duration::from_millis(50)).await;
         }
     };
-    timeout(Duration::from_secs(40), waiting).await.expect("in time")
+    timeout(Duration::from_secs(40), waiting).await.expect("condition met before the timeout")
 }
 
 impl Bench {

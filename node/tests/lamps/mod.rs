@@ -75,7 +75,7 @@ async fn telephony(bench: &Bench, port: u16) -> Telephony {
         zone: None,
         archive: None,
     });
-    let telephony = telephony.await.expect("it starts");
+    let telephony = telephony.await.expect("telephony started");
     let serves = async {
         while !telephony.is_serving() {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -89,7 +89,7 @@ impl Exchange {
     fn password(&self, extension: &str) -> String {
         let all = self.passwords.as_array().into_iter().flatten();
         let mut own = all.filter(|one| text_at(one, "/extension") == extension);
-        let own = own.next().expect("the site made it");
+        let own = own.next().expect("a generated password");
         text_at(own, "/password").to_owned()
     }
 
@@ -103,7 +103,7 @@ impl Exchange {
             user: user.to_owned(),
             password: self.password(user),
         });
-        let phone = phone.expect("there are ports");
+        let phone = phone.expect("a free port");
         phone.0.register(60).await.expect("registered");
         phone
     }
@@ -146,7 +146,7 @@ impl Lamp {
         let mut target = watched;
         if let Some((_, response)) = &self.last {
             response.headers.get(&HeaderName::To).unwrap_or_default().clone_into(&mut to);
-            target = response.headers.contact_uri().expect("it names the exchange");
+            target = response.headers.contact_uri().expect("a Contact header");
         }
         let mut request = new_request(Method::Subscribe, target);
         let user = &self.account.user;
@@ -186,7 +186,7 @@ impl Lamp {
     async fn receive(&self) -> Message {
         let mut buffer = vec![0; 65_535];
         let (length, from) =
-            timeout(DEADLINE, self.socket.recv_from(&mut buffer)).await.expect("a message in time").expect("received");
+            timeout(DEADLINE, self.socket.recv_from(&mut buffer)).await.expect("message before the timeout").expect("received");
         let message = parse(&buffer[..length]).expect("well-formed");
         if let Message::Request(request) = &message {
             assert_eq!(request.method, Method::Notify);
@@ -202,11 +202,11 @@ impl Lamp {
             Some(report) => report,
             None => match self.receive().await {
                 Message::Request(report) => report,
-                Message::Response(response) => panic!("a late {}", response.status),
+                Message::Response(response) => panic!("unexpected {} response", response.status),
             },
         };
         let headers = &report.headers;
-        let number = headers.cseq().expect("it has one").number;
+        let number = headers.cseq().expect("a CSeq header").number;
         let state = headers.get(&HeaderName::SubscriptionState);
         let document = String::from_utf8_lossy(&report.body).into_owned();
         (number, state.unwrap_or_default().to_owned(), document)
@@ -228,18 +228,18 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
 
     let (events, mut seen) = mpsc::unbounded_channel();
     let call = caller.call("1002", Some(SDP.to_owned()), channel_sink(events));
-    let call = call.expect("it begins");
-    let invite = timeout(DEADLINE, calls.recv()).await.expect("in time");
+    let call = call.expect("INVITE sent");
+    let invite = timeout(DEADLINE, calls.recv()).await.expect("INVITE before the timeout");
     let invite = invite.expect("the phone rings");
     let (second, _, rings) = lamp.told().await;
     assert!(rings.contains("<state>early</state>"), "{rings}");
-    assert!(!rings.contains("sip:1001@"), "who calls is private: {rings}");
+    assert!(!rings.contains("sip:1001@"), "the caller's identity is private: {rings}");
 
     let (answers, _kept) = mpsc::unbounded_channel();
     let leg = called.accept(invite, channel_sink(answers));
-    let leg = leg.expect("it is still there");
+    let leg = leg.expect("the INVITE is still pending");
     leg.answer(SDP.to_owned()).expect("answered");
-    while let Some((_, event)) = timeout(DEADLINE, seen.recv()).await.expect("in time") {
+    while let Some((_, event)) = timeout(DEADLINE, seen.recv()).await.expect("event before the timeout") {
         if matches!(event, LegEvent::Answered { .. }) {
             call.ack(None).expect("acknowledged");
             break;
@@ -247,7 +247,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     }
     let (third, _, talks) = lamp.told().await;
     assert!(talks.contains("<state>confirmed</state>"), "{talks}");
-    assert!(!talks.contains("sip:1001@"), "with whom is private: {talks}");
+    assert!(!talks.contains("sip:1001@"), "the remote party is private: {talks}");
     call.bye(None).expect("hung up");
     let (fourth, _, free) = lamp.told().await;
     assert!(free.contains("<state>terminated</state>"), "{free}");
@@ -260,7 +260,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     entry.await.expect("committed");
     exchange.telephony = telephony(&exchange.bench, exchange.server.port()).await;
     let again = timeout(Duration::from_secs(2), lamp.told()).await;
-    let (fifth, state, _) = again.expect("the phone is told at once");
+    let (fifth, state, _) = again.expect("an immediate NOTIFY");
     assert!(fifth > fourth && state.starts_with("active"));
     assert_eq!(lamp.subscribe("1002", "dialog", 600).await.status, 200);
     let (sixth, state, _) = lamp.told().await;

@@ -47,7 +47,7 @@ impl Follower {
             if Duration::from_millis(typed.age_ms) <= waited {
                 break;
             }
-            assert!(waited < Duration::from_secs(10), "never renewed");
+            assert!(waited < Duration::from_secs(10), "the list was never refreshed");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         let full = self.get(bench, &format!("/v1/{}", self.list)).await;

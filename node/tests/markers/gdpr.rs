@@ -164,7 +164,7 @@ pub(super) async fn erase(fixture: &Fixture) {
     start_erasure(fixture).await;
     let job = tokio::spawn(strowger_background::gdpr::search::run(Arc::clone(context)));
     let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
-    tokio::time::timeout(Duration::from_secs(60), done).await.expect("the erasure ends");
+    tokio::time::timeout(Duration::from_secs(60), done).await.expect("the erasure completes");
     job.abort();
     crate::privacy::proposed(&fixture.bench, Command::Tick).await;
 }

@@ -66,5 +66,5 @@ fn expand(template: &str, lookup: impl Fn(&str) -> String) -> String {
 #[track_caller]
 fn assert_none(mut faults: Vec<String>) {
     faults.dedup();
-    assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
+    assert!(faults.is_empty(), "{} errors:\n{}", faults.len(), faults.join("\n"));
 }

@@ -123,7 +123,7 @@ async fn no_operation_reveals_what_is_masked() {
     principals[0].hidden.extend(PEOPLE.map(|person| person.marker.to_owned()));
     assert_none(walk(&fixture, &mut principals).await);
     for principal in principals {
-        assert!(principal.masked_responses >= 10, "{} saw too little to judge", principal.access);
+        assert!(principal.masked_responses >= 10, "{} received too few masked responses", principal.access);
     }
 }
 

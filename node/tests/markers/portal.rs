@@ -31,7 +31,7 @@ async fn administer(fixture: &Fixture, line: &str, body: Value) -> Value {
 
 async fn place(fixture: &Fixture, from: Caller, to: &str) -> CallId {
     let Reply::Call { call, .. } = arrives(&fixture.bench, from, to).await else {
-        panic!("the call to {to} is refused");
+        panic!("the call to {to} was rejected");
     };
     // First the callee, then the caller.
     for _ in 0..2 {

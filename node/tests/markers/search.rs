@@ -194,7 +194,7 @@ fn scrambled(stored: &Snapshot, seed: u64) -> MemRows {
 /// No row that the index skips belongs to the person, or would be changed by their erasure.
 fn assert_subjects(stored: &Snapshot, seed: u64) {
     let (rows, site) = (scrambled(stored, seed), &*stored.site);
-    let db = Rc::new(backfill(&rows, site).expect("a copy"));
+    let db = Rc::new(backfill(&rows, site).expect("backfilled database"));
     let mut customers = stored.rows(Table::Customer).filter_map(|row| decode_row::<Customer>(row.value));
     let customer = customers.find(|one| one.profile.name.contains(SUBJECT.marker)).expect("the subject");
     for person in [

@@ -87,7 +87,7 @@ async fn saved_reports_obey_scope_and_masking() {
         format!("[[saved_report]]\nname = 'ids'\nsql = '{IDS}'\n[[saved_report]]\nname = 'dump'\nsql = \"{all}\"\n");
     let fixture = Fixture::plant(&site).await;
     fixture.end_live_calls().await;
-    fixture.bench.context.analytics.catch_up(Duration::from_secs(60)).expect("fed");
+    fixture.bench.context.analytics.catch_up(Duration::from_secs(60)).expect("feed caught up");
     assert_digests_match_cdrs(&fixture);
     let [own, other] = [0, 2].map(|person| fixture.variables[person].get("queue"));
 

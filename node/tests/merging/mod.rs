@@ -38,7 +38,7 @@ async fn merging_is_previewed_done_and_found_in_the_history() {
     assert_eq!(preview.1["left_out"], left_out, "{}", preview.2);
     assert_eq!(preview.1["records"], json!(1), "{}", preview.2);
     let still = bench.get("/v1/customers/A").await;
-    assert_eq!(text_at(&still, "/id"), "A", "nothing was changed");
+    assert_eq!(text_at(&still, "/id"), "A", "a dry run changes nothing");
 
     let done = merge(&bench, "A", json!({"into": "B"})).await;
     assert_eq!(done.1["done"], json!(true), "{}", done.2);

@@ -67,8 +67,8 @@ impl Crm {
         reader.read_exact(&mut body)?;
         let (status, answer) = if request.starts_with("POST") {
             let call = serde_json::from_slice(&body).expect("JSON");
-            self.got.lock().expect("nobody panicked").push((id, call));
-            (*self.status.lock().expect("nobody panicked"), String::new())
+            self.got.lock().expect("not poisoned").push((id, call));
+            (*self.status.lock().expect("not poisoned"), String::new())
         } else if request.contains("13800138000") {
             let person = json!({"number": 4711, "person": {"name": "Lee"}, "level": "gold"});
             (200, person.to_string())
@@ -81,7 +81,7 @@ impl Crm {
 
     /// The ids of the calls received.
     fn calls(&self) -> Vec<String> {
-        let got = self.got.lock().expect("nobody panicked");
+        let got = self.got.lock().expect("not poisoned");
         let calls = got.iter().map(|(_, call)| text_at(call, "/call"));
         calls.map(str::to_owned).collect()
     }
@@ -126,11 +126,11 @@ impl Bench {
                 if row.customer == Some(CustomerId::from(customer)) {
                     return row;
                 }
-                applied.changed().await.expect("the cluster runs");
+                applied.changed().await.expect("the cluster is running");
             }
         };
-        let row = timeout(DEADLINE, knowing).await.expect("the card comes");
-        assert_eq!(row.priority, 50, "the tier counts");
+        let row = timeout(DEADLINE, knowing).await.expect("the lookup completes");
+        assert_eq!(row.priority, 50, "the tier sets the priority");
     }
 }
 
@@ -144,13 +144,13 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     let test = bench.get("/v1/card?number=%2B861062345678").await;
     assert_eq!(text_at(&test, "/outcome"), "unknown");
     let stored = bench.ask("GET", "/v1/customers/4711", None).await.0;
-    assert_eq!(stored, 404, "a test stores nothing");
+    assert_eq!(stored, 404, "a test lookup stores nothing");
 
     let asking = screen_pop::ScreenPopLookup {
         node: NodeId(1),
         state: bench.context.state.clone(),
         commands: bench.context.commands.clone(),
-        look_ups: bench.context.gauges.lookups().expect("it has them"),
+        look_ups: bench.context.gauges.lookups().expect("lookups are available"),
     };
     tokio::spawn(screen_pop::run(asking, bench.wakes.clone()));
     let mut calls = Vec::new();
@@ -167,17 +167,17 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     tokio::spawn(write_back::run(Arc::clone(&bench.context)));
     let told = bench.write_back_alarm().await;
     assert!(told.ends_with("CRM own: HTTP 503"), "{told}");
-    assert!(!crm.calls().contains(&calls[1]), "the second one has to wait");
+    assert!(!crm.calls().contains(&calls[1]), "the second call must wait for the first");
     let waiting = bench.get("/v1/unwritten").await;
     let number = text_at(&waiting, "/0/number");
     assert!(number.ends_with("13800138000"), "{waiting}");
     let waiting = ["/0/call", "/1/call"].map(|place| text_at(&waiting, place).to_owned());
     assert_eq!(waiting, calls[..]);
-    *crm.status.lock().expect("nobody panicked") = 204;
+    *crm.status.lock().expect("not poisoned") = 204;
     bench.until_jobs("", 0).await;
     assert!(crm.calls().ends_with(&calls));
     assert!(bench.context.conditions.list().iter().all(|one| one.code != "SW0665"));
-    let got = crm.got.lock().expect("nobody panicked").pop();
+    let got = crm.got.lock().expect("not poisoned").pop();
     let (id, call) = got.expect("a request");
     assert_eq!(text_at(&call, "/id"), id);
     let places = ["/customer", "/number", "/queue", "/disposition"];
@@ -197,7 +197,7 @@ fn stored(folder: &Path) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_host_gets_calls_in_a_table_or_a_file() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let sections = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n\
                     [file]\ncsv = calls.csv\nwrite = call, disposition\n";
@@ -227,7 +227,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
     bench.until_jobs("", 0).await;
     let row = format!("('{}', '+8613800138000')", calls[0]);
     assert_eq!(stored(folder.path()), row);
-    let file = std::fs::read_to_string(folder.path().join("calls.csv")).expect("it is there");
+    let file = std::fs::read_to_string(folder.path().join("calls.csv")).expect("the CSV file exists");
     let (head, line) = file.split_once("\r\n").expect("two lines");
     assert_eq!(head, "id,call,disposition");
     let end = format!(",{},abandoned\r\n", calls[1]);
@@ -237,7 +237,7 @@ async fn an_old_host_gets_calls_in_a_table_or_a_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unique_violation_is_a_dead_letter_but_a_repeat_is_not() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
     let section = "[table]\nsqlite = crm.db\nwrite = INSERT INTO calls VALUES ({call}, {number})\n";
     let _program = Program::start(folder.path(), address, section).await;

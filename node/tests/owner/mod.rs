@@ -74,7 +74,7 @@ async fn members(bench: &Bench, segment: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_for_owners_leads_to_a_working_loop() {
-    assert_eq!(steps().len(), 3, "one for each step with lines to copy");
+    assert_eq!(steps().len(), 3, "one TOML snippet per step");
     let bench = bench().await;
     apply(&bench, 1).await;
     let (customers, purchases) = (table("| id | name |"), table("| id | customer |"));
@@ -82,13 +82,13 @@ async fn the_page_for_owners_leads_to_a_working_loop() {
     import(&bench, "purchase", "/v1/records/purchase/import", &purchases).await;
     let known = bench.get("/v1/steps").await;
     let counts = ["customers", "effective"].map(|name| known[name].as_u64());
-    assert_eq!(counts, [Some(5), Some(4)], "of one the city is missing: {known}");
+    assert_eq!(counts, [Some(5), Some(4)], "one customer has no city: {known}");
 
     apply(&bench, 2).await;
     assert_eq!(members(&bench, "best").await, ["1002"]);
     let dormant = members(&bench, "dormant").await;
     assert!(dormant.contains(&"1001".to_owned()), "{dormant:?}");
-    assert!(!dormant.contains(&"1005".to_owned()), "she has bought nothing yet");
+    assert!(!dormant.contains(&"1005".to_owned()), "a customer without purchases is not dormant");
 
     apply(&bench, 3).await;
     let tried = bench.get("/v1/campaigns/old-machines/try").await;

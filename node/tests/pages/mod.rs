@@ -18,7 +18,7 @@ impl Bench {
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(text.as_bytes()).await.expect("sent");
         let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.expect("answered");
+        stream.read_to_string(&mut answer).await.expect("response received");
         answer.to_lowercase()
     }
 }
@@ -51,7 +51,7 @@ async fn browser_gets_pages_and_reaches_data_with_a_token_only() {
     let closed = bench.ask_from_page("GET /v1/agents").await;
     assert!(closed.starts_with("http/1.1 401"), "{closed}");
     let metrics = bench.ask_from_page("GET /metrics").await;
-    assert!(!metrics.contains("access-control-allow"), "open here");
+    assert!(!metrics.contains("access-control-allow"), "metrics are public on loopback, so they must not allow CORS");
     let nodes = bench.get("/v1/nodes/addresses").await;
     assert_eq!(nodes, json!(["127.0.0.1"]));
     bench.context.stop.cancel();
@@ -72,7 +72,7 @@ async fn browser_follows_events_with_the_token_as_a_protocol() {
     assert!(connect("wrong").await.is_err());
     let (socket, answer) = connect(&bench.token).await.expect("upgraded");
     let taken = answer.headers().get("sec-websocket-protocol");
-    assert_eq!(taken.expect("a browser wants one"), "strowger");
+    assert_eq!(taken.expect("browsers require a selected subprotocol"), "strowger");
     let applied = upload(SITE, &[], false);
     bench.ask("POST", "/v1/site", Some(&applied)).await;
     let event = Reader(socket).until("site.applied").await;

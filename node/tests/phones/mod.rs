@@ -41,7 +41,7 @@ async fn ask(port: u16, from: u8, method: &str, path: &str) -> (u16, String) {
     let mut stream = loop {
         let socket = TcpSocket::new_v4().expect("a socket");
         let source = SocketAddr::from(([127, 0, 0, from], 0));
-        socket.bind(source).expect("an address of this machine");
+        socket.bind(source).expect("loopback address");
         match socket.connect((Ipv4Addr::LOCALHOST, port).into()).await {
             Ok(stream) => break stream,
             Err(error) => assert!(Instant::now() < until, "{error}"),
@@ -51,8 +51,8 @@ async fn ask(port: u16, from: u8, method: &str, path: &str) -> (u16, String) {
     let request = format!("{method} {path} HTTP/1.1\r\nHost: exchange\r\n\r\n");
     stream.write_all(request.as_bytes()).await.expect("sent");
     let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.expect("answered");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+    stream.read_to_string(&mut answer).await.expect("response received");
+    let (head, body) = answer.split_once("\r\n\r\n").expect("response headers");
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
     (status.expect("a status"), body.to_owned())
 }
@@ -71,7 +71,7 @@ fn wish(mac: &str, model: &str) -> Value {
 async fn a_phone_gets_its_password_once() {
     let (bench, port) = exchange().await;
     let path = "/001565abcdef.cfg";
-    assert_eq!(ask(port, PHONE, "GET", path).await.0, 404, "not yet");
+    assert_eq!(ask(port, PHONE, "GET", path).await.0, 404, "not added yet");
     let phone = wish("00:15:65:AB:CD:EF", "yealink-t4x");
     let (status, added, text) = bench.ask("POST", "/v1/phones", Some(&phone)).await;
     assert_eq!(status, 200, "{text}");
@@ -83,10 +83,10 @@ async fn a_phone_gets_its_password_once() {
     assert_eq!(ask(port, PHONE, "POST", path).await.0, 405);
     assert_eq!(ask(port, PHONE, "GET", "/001565abcdef.boot").await.0, 404);
     let (_, first) = ask(port, PHONE, "GET", path).await;
-    let secret = password(&first).expect("the first file has it");
-    assert!(first.contains("linekey.2.value = 4008\n"), "a lamp: {first}");
+    let secret = password(&first).expect("the first fetch includes the password");
+    assert!(first.contains("linekey.2.value = 4008\n"), "BLF key: {first}");
     let (_, again) = ask(port, PHONE, "GET", path).await;
-    assert_eq!(password(&again), Some(secret), "the answer may have been lost");
+    assert_eq!(password(&again), Some(secret), "a retry gets the password, since the response may have been lost");
     let (status, other) = ask(port, OTHER, "GET", path).await;
     assert_eq!((status, password(&other)), (200, None));
 
@@ -173,6 +173,6 @@ async fn the_phonebook_is_guarded_like_the_configuration() {
     }
     let (_, file) = ask(port, PHONE, "GET", "/001565abcdef.cfg").await;
     assert!(file.contains(&format!("= http://127.0.0.1:{port}{linked}\n")));
-    assert!(password(&file).is_some(), "the phonebook uses up no password");
+    assert!(password(&file).is_some(), "fetching the phonebook must not consume the one-time password");
     bench.context.stop.cancel();
 }

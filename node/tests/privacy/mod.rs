@@ -159,7 +159,7 @@ async fn a_request_can_ask_for_masked_numbers() {
     let limits = bench.get(path).await;
     assert_eq!(text_at(&limits, "/calls/0/to"), "****8000", "{limits}");
     let amounts = limits["limits"].to_string();
-    assert!(amounts.contains("1000000000"), "no number: {limits}");
+    assert!(amounts.contains("1000000000"), "amounts must not be masked as phone numbers: {limits}");
     let (.., cut) = bench.ask("GET", "/v1/calls?numbers=last4", None).await;
     assert!(cut.contains("****8000") && !is_told(&cut), "{cut}");
     bench.context.stop.cancel();

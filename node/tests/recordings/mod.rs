@@ -69,10 +69,10 @@ impl Bench {
         let context = &self.context;
         let catalog = Catalog::new(&context.cluster, &context.vault);
         catalog.propose_keys([id].into()).await;
-        let key = catalog.key(id).expect("it was committed");
+        let key = catalog.key(id).expect("committed key");
         let recordings = Recordings::new(Arc::new(DiskWatch::new(self._folder.path())), false);
         let sound = chunk::seal(&key, id, 1, 0, &[chunk::SILENCE; 8_000]);
-        recordings.store().add(id, &sound).expect("a folder");
+        recordings.store().add(id, &sound).expect("chunk stored");
         let service = PeerService::new(&context.cluster, Arc::clone(&context.blobs), Certificates::default());
         service.set_recordings(recordings);
         context.cluster.set_handler(service);
@@ -91,7 +91,7 @@ impl Bench {
         sent.expect("sent");
         let mut answer = Vec::new();
         let read = stream.read_to_end(&mut answer).await;
-        read.expect("answered");
+        read.expect("response received");
         answer
     }
 
@@ -102,9 +102,9 @@ impl Bench {
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("answered");
+        stream.read_to_end(&mut answer).await.expect("response received");
         let head = answer.windows(4).position(|part| part == b"\r\n\r\n");
-        answer.split_off(head.expect("a head") + 4)
+        answer.split_off(head.expect("response headers") + 4)
     }
 
     /// The HTTP status of a range request.
@@ -131,11 +131,11 @@ async fn exported_files_play_as_long_as_they_say() {
     let id = bench.recorded().await;
     // Add half a second after a gap of two and a half, which the exported files shorten to two seconds of silence.
     let catalog = Catalog::new(&bench.context.cluster, &bench.context.vault);
-    let key = catalog.key(id).expect("it was committed");
+    let key = catalog.key(id).expect("committed key");
     let later = chunk::seal(&key, id, 1, 24_000, &[chunk::SILENCE; 8_000]);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let added = Recordings::new(disk, false).store().add(id, &later);
-    added.expect("the disk takes it");
+    added.expect("chunk stored");
     let path = format!("/v1/recordings/{id}");
     let shown = bench.get(&path).await;
     assert_eq!(shown["length_ms"], 3_000, "{shown:#}");
@@ -147,7 +147,7 @@ async fn exported_files_play_as_long_as_they_say() {
         if format == "wav" {
             let number = |at: usize| {
                 let bytes: [u8; 4] = file[at..at + 4].try_into().expect("four bytes");
-                usize::try_from(u32::from_le_bytes(bytes)).expect("a short file")
+                usize::try_from(u32::from_le_bytes(bytes)).expect("size fits usize")
             };
             // Two 16-bit channels, followed by the gap marker.
             assert_eq!((number(4), number(40)), (file.len() - 8, 24_000 * 4));
@@ -217,14 +217,14 @@ async fn sound_is_sealed_and_its_key_goes_with_the_row() {
     let catalog = Catalog::new(&context.cluster, &context.vault);
     let disk = Arc::new(DiskWatch::new(bench._folder.path()));
     let stored = Recordings::new(disk, false).store().read_chunk(id, 0);
-    let stored = stored.expect("it is on the disk");
+    let stored = stored.expect("chunk on disk");
     let silence = [chunk::SILENCE; 16];
-    assert!(!stored.windows(16).any(|part| part == silence), "sealed");
+    assert!(!stored.windows(16).any(|part| part == silence), "the audio is encrypted");
 
     let rows = context.cluster.rows();
     let row = rows.get(Table::Recording, &id.0.to_be_bytes());
     let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
-    let sealed_key = row.expect("it is kept").key;
+    let sealed_key = row.expect("recording row").key;
     let places = || {
         let has_key = |value: &[u8]| {
             let mut parts = value.windows(sealed_key.len());
@@ -271,6 +271,6 @@ async fn an_agent_reads_the_mark_on_a_talk_and_hears_nothing() {
     let (_, desk, text) = bench.ask_as(Some(&other), "GET", "/v1/desk", None).await;
     assert_eq!(desk["reviews"], json!([]), "{text}");
     let (status, ..) = bench.ask_as(Some(&other), "GET", &path, None).await;
-    assert_eq!(status, 404, "the talk of somebody else");
+    assert_eq!(status, 404, "another agent's call");
     bench.context.stop.cancel();
 }

@@ -72,7 +72,7 @@ async fn rows_without_their_customer_are_told_by_line() {
     let (status, taken, text) = bench.ask("POST", path, Some(&rows)).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!((&taken["created"], &taken["rejected"]), (&json!(2), &json!(1)));
-    assert_eq!(taken["doubts"][0]["line"], json!(4), "it is nobody's");
+    assert_eq!(taken["doubts"][0]["line"], json!(4), "a row without a customer gets a warning");
     let rejects = bench.get("/v1/imports/i1/rejects").await;
     assert_eq!(rejects[0]["line"], json!(3), "{rejects}");
     assert!(rejects.to_string().contains("C9"), "{rejects}");
@@ -144,7 +144,7 @@ async fn past_contacts_are_imported_once() {
     let file = json!({"import": "i4", "offset": 0, "last": true, "rows": rows});
     let path = "/v1/records/contact/import";
     let (_, taken, text) = bench.ask("POST", path, Some(&file)).await;
-    assert_eq!(taken["unchanged"], json!(2), "the list leads back: {text}");
+    assert_eq!(taken["unchanged"], json!(2), "listed records must round-trip: {text}");
     bench.context.stop.cancel();
 }
 

@@ -35,7 +35,7 @@ fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
 pub fn assert_exact(context: &NodeContext, copy: &Analytics, when: &str) {
     let (view, fed) = loop {
         let view = context.cluster.journal().expect("readable");
-        let progress = copy.catch_up(DEADLINE).expect("fed");
+        let progress = copy.catch_up(DEADLINE).expect("feed caught up");
         assert!(progress.is_complete(), "{when}: {progress:?}");
         if progress.index == view.position().index {
             break (view, dump(&copy.read().expect("readable")));
@@ -101,7 +101,7 @@ async fn fed_copy_equals_a_fresh_backfill() {
             accepted += usize::from(bench.ask(method, &path, Some(&body)).await.0 == 200);
             match rng.random_range(0..16) {
                 0 => copy = restart(&bench),
-                1..4 => drop(copy.catch_up(Duration::ZERO).expect("fed")),
+                1..4 => drop(copy.catch_up(Duration::ZERO).expect("feed caught up")),
                 _ => {}
             }
         }
@@ -114,13 +114,13 @@ async fn fed_copy_equals_a_fresh_backfill() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backfill_resumes_and_follows_changes_on_both_sides() {
     let bench = with_customers(1_200).await;
-    let first = restart(&bench).catch_up(Duration::ZERO).expect("fed");
+    let first = restart(&bench).catch_up(Duration::ZERO).expect("feed caught up");
     assert!(first.pending.contains(&"customer") && !first.is_complete(), "{first:?}");
     for (method, id) in [("DELETE", 1), ("PUT", 2), ("DELETE", 1_198), ("PUT", 1_199)] {
         send(&bench, method, &format!("/v1/customers/C{id:04}"), json!({"name": "Bob"})).await;
     }
     let copy = restart(&bench);
-    let second = copy.catch_up(Duration::ZERO).expect("fed");
+    let second = copy.catch_up(Duration::ZERO).expect("feed caught up");
     assert!(second.rows > first.rows, "{first:?}, then {second:?}");
     assert_exact(&bench.context, &copy, "resumed");
     bench.context.stop.cancel();
@@ -133,7 +133,7 @@ async fn lost_or_damaged_file_is_rebuilt() {
     for is_running in [true, false] {
         for content in [None, Some(Vec::new()), Some(vec![7; 9_000])] {
             let mut copy = restart(&bench);
-            copy.catch_up(DEADLINE).expect("fed");
+            copy.catch_up(DEADLINE).expect("feed caught up");
             if !is_running {
                 copy = restart(&bench);
             }

@@ -24,9 +24,9 @@ impl Bench {
         let mut stream = TcpStream::connect(self.address).await.expect("connected");
         stream.write_all(request.as_bytes()).await.expect("sent");
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await.expect("answered");
+        stream.read_to_end(&mut answer).await.expect("response received");
         let head = answer.windows(4).position(|part| part == b"\r\n\r\n");
-        let body = answer.split_off(head.expect("a head") + 4);
+        let body = answer.split_off(head.expect("response headers") + 4);
         let head = String::from_utf8_lossy(&answer);
         ZipArchive::new(Cursor::new(body)).unwrap_or_else(|why| panic!("{why}: {head}"))
     }
@@ -34,8 +34,8 @@ impl Bench {
 
 fn part(file: &mut ZipArchive<Cursor<Vec<u8>>>, name: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let mut part = file.by_name(name).expect("it is in the file");
-    part.read_to_end(&mut bytes).expect("whole");
+    let mut part = file.by_name(name).expect("archive entry");
+    part.read_to_end(&mut bytes).expect("readable entry");
     bytes
 }
 
@@ -45,7 +45,7 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     let recording = bench.recorded_with(Some(("C1", "Ann Quill"))).await;
     let leader = json!({"role": "supervisor", "name": "sue"});
     let leader = bench.token(leader).await;
-    let agent = bench.context.state.read().agents.values().find(|row| row.signed_in).expect("at work").id.to_string();
+    let agent = bench.context.state.read().agents.values().find(|row| row.signed_in).expect("a signed-in agent").id.to_string();
     let help = json!({"id": "h", "type": "help", "agent": agent, "text": "Ann Quill is shouting"});
     let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&help)).await;
     assert_eq!(status, 200, "{text}");
@@ -92,7 +92,7 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     assert_eq!(bench.get("/v1/recordings").await, json!([]));
     let call = text_at(&data, "/calls/0/call");
     let record = bench.get(&format!("/v1/cdrs/{call}")).await;
-    assert_eq!(record["customer"], Value::Null, "the call itself stays");
+    assert_eq!(record["customer"], Value::Null, "the CDR remains without its customer");
     let (status, body, _) = bench.ask("POST", path, Some(&wish)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
     bench.context.stop.cancel();

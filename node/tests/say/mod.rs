@@ -44,7 +44,7 @@ async fn texts_are_spoken_once_when_a_site_is_applied() {
     assert_eq!((status, text_at(&refused, "/error/code")), (422, "SW0230"), "{text}");
     let place = text_at(&refused, "/error/where");
     let line = site.lines().position(|line| line.starts_with("say = "));
-    assert_eq!(place, format!("site.toml:{}", line.expect("written") + 1));
+    assert_eq!(place, format!("site.toml:{}", line.expect("a `say` line") + 1));
     assert!(text_at(&refused, "/error/what").contains("TTS failed for"), "{text}");
 
     install(&bench);
@@ -54,7 +54,7 @@ async fn texts_are_spoken_once_when_a_site_is_applied() {
     let sound = |bench: &Bench| {
         let state = bench.context.state.read();
         let row = state.sites.values().next().expect("applied").clone();
-        let menu = row.site.menus.values().next().expect("written");
+        let menu = row.site.menus.values().next().expect("a menu");
         assert!(row.site.blobs.contains_key(&menu.prompt.sound));
         menu.prompt.sound
     };
@@ -64,7 +64,7 @@ async fn texts_are_spoken_once_when_a_site_is_applied() {
     let (status, _, text) = apply(&bench, &other).await;
     assert_eq!(status, 200, "{text}");
     assert_eq!(sound(&bench), first);
-    assert_eq!(said(&bench).len(), 1, "the text is as before");
+    assert_eq!(said(&bench).len(), 1, "an unchanged text is not synthesised again");
 
     let british = other.replace("[tenant]", "[tenant]\nvoice = \"en-gb\"");
     let (status, _, text) = apply(&bench, &british).await;
@@ -80,6 +80,6 @@ async fn texts_are_spoken_once_when_a_site_is_applied() {
     let (status, refused, _) = bench.ask("GET", path, None).await;
     assert_eq!(status, 400);
     assert!(text_at(&refused, "/error/what").contains("{total:money}"));
-    assert_eq!(said(&bench).len(), 3, "no placeholder is read aloud");
+    assert_eq!(said(&bench).len(), 3, "placeholders are never synthesised");
     bench.context.stop.cancel();
 }

@@ -86,7 +86,7 @@ async fn another_site_sorts_customers_and_they_are_counted() {
         assert_eq!(steps.pointer(place), Some(&wanted), "{place}: {steps}");
     }
     let again = bench.sorted().await;
-    assert_eq!(again["sorting"], shown["sorting"], "nothing is new today");
+    assert_eq!(again["sorting"], shown["sorting"], "no second re-segmentation on the same day");
 
     for question in ["when=money%20%3E%20100", "name=regular"] {
         let found = bench.get(&format!("/v1/segments/try?{question}")).await;

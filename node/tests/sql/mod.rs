@@ -24,7 +24,7 @@ sql = "SELECT queue FROM queues"
 
 async fn bench() -> Bench {
     let bench = Bench::for_two(REPORTS, &[]).await;
-    bench.context.analytics.catch_up(Duration::from_secs(60)).expect("fed");
+    bench.context.analytics.catch_up(Duration::from_secs(60)).expect("feed caught up");
     bench
 }
 

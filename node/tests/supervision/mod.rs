@@ -15,7 +15,7 @@ async fn crash_loop_shows_in_health_alarms_and_metrics() {
             std::future::pending::<()>().await;
         }
     });
-    starts.wait_for(|count| *count == 9).await.expect("it is restarted");
+    starts.wait_for(|count| *count == 9).await.expect("the task is restarted");
     for (path, status, expected) in [
         ("/health/live", 503, "task faulty keeps crashing"),
         ("/v1/alarms", 200, "SW0130"),

@@ -17,7 +17,7 @@ async fn generated_types_are_current() {
     bench.context.stop.cancel();
     let mut pending = Vec::new();
     for page in ["desk", "review"] {
-        let text = fs::read_to_string(format!("{PAGES}/{page}/types.d.ts")).expect("its types");
+        let text = fs::read_to_string(format!("{PAGES}/{page}/types.d.ts")).expect("readable types.d.ts");
         for rest in text.split("api.").skip(1) {
             pending.push(rest.chars().take_while(char::is_ascii_alphanumeric).collect::<String>());
         }

@@ -78,7 +78,7 @@ async fn take(stream: TcpStream, status: &str) -> Option<Got> {
 
 async fn next(got: &mut mpsc::UnboundedReceiver<Got>) -> Got {
     let one = timeout(DEADLINE, got.recv()).await;
-    one.expect("in time").expect("the receiver lives")
+    one.expect("delivery before the timeout").expect("the receiver is running")
 }
 
 /// Waits until the replicated delivery cursor has reached this event.
@@ -98,10 +98,10 @@ async fn until_noted(bench: &Bench, cursor: &str) {
             if done >= Some(wanted) {
                 return;
             }
-            applied.changed().await.expect("the cluster runs");
+            applied.changed().await.expect("the cluster is running");
         }
     };
-    timeout(DEADLINE, noting).await.expect("it is noted");
+    timeout(DEADLINE, noting).await.expect("the cursor is committed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -121,8 +121,8 @@ async fn events_reach_a_program_once_also_after_a_failure() {
         calls.push(call.to_string());
     }
     let (refused, again) = (next(&mut got).await, next(&mut got).await);
-    assert_eq!(refused.id, again.id, "the same event comes again");
-    assert_eq!(text_at(&again.event, "/entity"), calls[1], "that of acme");
+    assert_eq!(refused.id, again.id, "a retry has the same id");
+    assert_eq!(text_at(&again.event, "/entity"), calls[1], "only acme's call is delivered");
     assert_eq!(text_at(&again.event, "/record/client"), "acme");
     assert_eq!(again.event["record"]["queue"], json!("main"));
 

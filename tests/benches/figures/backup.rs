@@ -22,7 +22,7 @@ const TAIL: Duration = Duration::from_secs(12);
 /// Measures and writes the table.
 pub fn measure(text: &mut String) {
     let calls = (1_000.0 * scale_factor()) as u32;
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let [archive, key, node] = ["archive", "key", "node"].map(|name| folder.path().join(name));
     std::fs::create_dir(&archive).expect("writable");
     let [without, with] = std::thread::scope(|scope| {

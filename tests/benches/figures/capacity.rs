@@ -86,7 +86,7 @@ fn place_calls(cluster: &Cluster, calls: u32) {
 /// A runtime's blocking threads share its worker's name, so this takes the busiest thread, which is the worker.
 fn thread_cpu_ms(cluster: &Cluster, node: u64, name: &str) -> f64 {
     let tasks = format!("{}/task", cluster.pid(node));
-    let threads = fs::read_dir(format!("/proc/{tasks}")).expect("the node runs").flatten();
+    let threads = fs::read_dir(format!("/proc/{tasks}")).expect("the node is running").flatten();
     threads
         .filter(|thread| fs::read_to_string(thread.path().join("comm")).is_ok_and(|comm| comm.trim() == name))
         .map(|thread| cpu_ms(format!("{tasks}/{}", thread.file_name().display())))

@@ -34,7 +34,7 @@ pub fn measure(text: &mut String) {
     let (queues, rate, rounds) = (scaled(30) * 10, scaled(CALL_RATE), size("ROUNDS", EFFECT_ROUNDS));
     let window = Duration::from_secs(scaled(30).max(5).into());
     let cluster = Cluster::start_with("large.toml", |folder| {
-        std::fs::write(folder.join("large.toml"), site(queues)).expect("a temporary folder");
+        std::fs::write(folder.join("large.toml"), site(queues)).expect("a temporary directory");
     });
     let groups = [0, queues / 10].map(|own| supervisors(&cluster, own));
     let (_agents, callers) = start_calls(&cluster, queues, rate);

@@ -245,7 +245,7 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     assert!(streams.len() >= 2 * calls(), "{} streams", streams.len());
     for (one, other) in &mut pairs {
         one.hang_up();
-        assert!(other.wait_for("CALL_CLOSED", DEADLINE), "the other baresip is told");
+        assert!(other.wait_for("CALL_CLOSED", DEADLINE), "the other baresip receives the hangup");
     }
     talks.gaps();
     let corrupt: u64 = talks.ends.iter().map(|end| end.audio().counts().corrupt).sum();
@@ -256,11 +256,11 @@ fn round(cluster: &mut Apart, mode: Mode, media: Media, victim: Victim, fault: F
     talks.end();
     fault.repair(cluster, victim);
     let made = calls() + usize::from(BARESIP_CALLS);
-    let rows = eventually(DEADLINE, "each call has its record", || {
+    let rows = eventually(DEADLINE, "every call has a CDR", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= records + made)
     });
-    assert_eq!(rows.len(), records + made, "one record for each call");
+    assert_eq!(rows.len(), records + made, "one CDR per call");
     assert!(rows.iter().all(|row| row["disposition"] == "answered"));
     Round { busy_percent, streams: streams.into_values().collect(), moments }
 }
@@ -302,7 +302,7 @@ fn talk(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
     });
     ends[0].dial(&format!("sip:{}@{}", users[1], server.ip()));
     for end in &mut ends {
-        assert!(end.wait_for("CALL_ESTABLISHED", DEADLINE), "two baresip phones talk");
+        assert!(end.wait_for("CALL_ESTABLISHED", DEADLINE), "the baresip call is established");
     }
     let [one, other] = ends;
     (one, other)

@@ -38,13 +38,13 @@ fn run(text: &mut String, rows: u64) {
 /// Runs a command, and samples its peak memory.
 pub fn peak_kib(command: &mut Command) -> u64 {
     let mut peak_kib = 0_u64;
-    let mut child = command.spawn().expect("the program starts");
-    while child.try_wait().expect("our child").is_none() {
+    let mut child = command.spawn().expect("the command starts");
+    while child.try_wait().expect("child status").is_none() {
         let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
         let peak = status.split_once("VmHWM:").and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
         peak_kib = peak.unwrap_or(peak_kib);
         std::thread::sleep(Duration::from_millis(10));
     }
-    assert!(child.wait().expect("our child").success(), "{command:?} failed");
+    assert!(child.wait().expect("child status").success(), "{command:?} failed");
     peak_kib
 }

@@ -125,5 +125,5 @@ fn checked(what: &str, counts: &Counts, wanted: u32) {
 fn write_users(folder: &Path) {
     let rows: String = (0..REGISTRATIONS).map(|n| format!("{0},p{0}\n", extension(n))).collect();
     let text = format!("extension,password\n{rows}");
-    std::fs::write(folder.join("users.csv"), text).expect("a temporary folder");
+    std::fs::write(folder.join("users.csv"), text).expect("writable temporary directory");
 }

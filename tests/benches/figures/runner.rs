@@ -107,7 +107,7 @@ fn spawn((name, minutes, _): Part) -> Result<Section, String> {
     let timeout = 3 * minutes + TIMEOUT_MARGIN_MINUTES;
     let status = Command::new("setpriv")
         .args(["--pdeathsig=TERM", "timeout", "--foreground", &format!("{timeout}m")])
-        .arg(std::env::current_exe().expect("a running program has a path"))
+        .arg(std::env::current_exe().expect("the executable's path"))
         .args(["--section", name])
         .arg(&result)
         .env("STROWGER_SKIPPED", &skipped)

@@ -29,7 +29,7 @@ pub fn measure(text: &mut String) {
         };
         // Warm up, to avoid measuring right after start-up.
         for _ in 0..20 {
-            assert!(write(), "a whole cluster takes a command");
+            assert!(write(), "a healthy cluster accepts a command");
         }
         let pid = cluster.pid(leader);
         let killed = cluster.kill_process(leader);
@@ -38,11 +38,11 @@ pub fn measure(text: &mut String) {
             std::thread::sleep(Duration::from_micros(200));
         }
         while !write() {
-            assert!(killed.elapsed() < DEADLINE, "commands are taken again");
+            assert!(killed.elapsed() < DEADLINE, "commands are accepted again");
         }
         resumed.push(killed.elapsed().as_secs_f64() * 1_000.0);
         cluster.restart(leader);
-        eventually(DEADLINE, "the cluster is whole", || {
+        eventually(DEADLINE, "the cluster is healthy", || {
             let nodes = cluster.any_api().list("/v1/nodes")?;
             let applied: Vec<_> = nodes.iter().filter_map(|node| node["applied"].as_u64()).collect();
             let close = applied.iter().max()? - applied.iter().min()? < 50;

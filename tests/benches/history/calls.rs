@@ -37,7 +37,7 @@ pub fn place(calls: u32) -> Vec<f64> {
     let agents = Sipp::new("answer", ([127, 0, 0, 60], AGENT_PORT).into());
     let _agents = agents.pause(Duration::from_millis(200)).calls(2 * calls, 10).timeout(timeout).start();
     // An INVITE that arrives before SIPp listens would be retransmitted and dominate the p99.
-    eventually(timeout, "the agents listen", || {
+    eventually(timeout, "the agents are listening", || {
         let sockets = std::fs::read_to_string("/proc/thread-self/net/udp").ok()?;
         sockets.contains(&format!(":{AGENT_PORT:04X} ")).then_some(())
     });

@@ -52,7 +52,7 @@ fn main() -> ExitCode {
     let baseline = std::env::var_os("STROWGER_FROM_DIR").filter(|path| !path.is_empty());
     let mut run = Run { parts: setting("ONLY", PARTS.join(",")), baseline: baseline.map(PathBuf::from), misses: 0 };
     for part in run.parts.split(',') {
-        assert!(PARTS.contains(&part), "unknown part {part}: choose from {PARTS:?}");
+        assert!(PARTS.contains(&part), "unknown section {part}: choose from {PARTS:?}");
     }
     let (small, large): (u64, u64) = (setting("SMALL", 300_000), setting("LARGE", 3_000_000));
     assert!((1_000..=large).contains(&small), "SMALL must be between 1000 and LARGE");

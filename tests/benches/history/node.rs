@@ -68,7 +68,7 @@ impl Node {
         node.wait_backfilled();
         let data = node.data();
         let (sizes, _) = timed(Command::new("du").args(["-smc", "store", "reporting"]).current_dir(&data));
-        let peak_mib = node.daemon.memory_kib("VmHWM").expect("it runs") / 1_024;
+        let peak_mib = node.daemon.memory_kib("VmHWM").expect("the daemon is running") / 1_024;
         eprintln!("backfilled in {:.0?}, peak memory {peak_mib} MiB; on disk, MiB:\n{sizes}", began.elapsed());
         node.daemon.end();
         data
@@ -131,7 +131,7 @@ impl Node {
     /// CPU time per thread, because an idle thread may exit and take its backfill time with it.
     fn feed_cpu_ms(&self) -> BTreeMap<String, f64> {
         let pid = self.daemon.pid();
-        let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("it runs").flatten();
+        let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("the daemon is running").flatten();
         threads
             .filter(|thread| {
                 fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name.trim() == FEED_THREAD)

@@ -85,7 +85,7 @@ fn build(data: &Path, site: SiteApply, cdrs: u64) {
     let identity = identity::new("history", 1, ([127, 0, 0, 1], 7400).into()).expect("valid");
     let first = [encode_command(&Command::Refounded)];
     let source = BootstrapSource { identity: &identity, rows: &rows, taken, added: &[], first: &first };
-    offline::bootstrap_from(data, &source, |_, _, value| Some(value), |_| Ok(())).expect("founded");
+    offline::bootstrap_from(data, &source, |_, _, value| Some(value), |_| Ok(())).expect("bootstrapped");
     std::fs::remove_file(rows).expect("writable");
 }
 

@@ -18,7 +18,7 @@ pub fn frames(input: &[u8]) {
     for chunk in input.chunks(7) {
         buffer.extend_from_slice(chunk);
         while let Ok(Some((invoke, body))) = frame::decode(&mut buffer) {
-            frame::encode(&mut written, invoke, &body).expect("it came from a frame");
+            frame::encode(&mut written, invoke, &body).expect("a decoded frame encodes");
         }
     }
     written.extend_from_slice(&buffer);

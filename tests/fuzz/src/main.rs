@@ -9,7 +9,7 @@ use strowger_fuzz::{TARGETS, Target};
 static SELECTED: LazyLock<Target> = LazyLock::new(|| {
     let wanted = std::env::var("FUZZ_TARGET").unwrap_or_default();
     let target = TARGETS.iter().find(|(name, _)| *name == wanted);
-    target.expect("FUZZ_TARGET names a folder of the corpus").1
+    target.expect("FUZZ_TARGET names a corpus directory").1
 });
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| SELECTED(input));

@@ -356,7 +356,7 @@ impl Simulation {
         let period = &mut self.periods[usize::from(self.world.now - 2_000 >= PERIOD_END)];
         period.0 += 1;
         if !matches!(audio, Audio::Bridge(_)) {
-            assert!(matches!(audio, Audio::Say(..)), "{id} hears {audio:?}");
+            assert!(matches!(audio, Audio::Say(..)), "{id} plays {audio:?}");
             period.1 += 1;
             self.peak_percent = self.peak_percent.max(100.0 * f64::from(period.1) / f64::from(period.0));
             self.abandoned_numbers.extend(call.task.map(|task| task.number));

@@ -107,13 +107,13 @@ pub struct Recorder(Arc<Mutex<Vec<Wake>>>);
 impl Recorder {
     /// Drains the buffered wake-ups.
     pub fn take(&self) -> Vec<Wake> {
-        std::mem::take(&mut *self.0.lock().expect("no test panics while it holds this"))
+        std::mem::take(&mut *self.0.lock().expect("lock not poisoned"))
     }
 }
 
 impl WakeSink for Recorder {
     fn wake(&mut self, wakes: Vec<Wake>) {
-        let mut kept = self.0.lock().expect("no test panics while it holds this");
+        let mut kept = self.0.lock().expect("lock not poisoned");
         kept.extend(wakes);
     }
 }

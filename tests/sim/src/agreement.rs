@@ -508,7 +508,7 @@ impl World {
             self.keep_books((&entry.batch, &replies), &records, &state.read());
             for record in records {
                 let how = record.disposition.as_str();
-                self.note(&format!("{} is recorded as {how}", record.call));
+                self.note(&format!("CDR for {}: {how}", record.call));
             }
         }
         if self.agreement.leader == Some(number) {
@@ -548,7 +548,7 @@ impl World {
                 self.arrived.insert(call, index);
             }
         }
-        self.note(&format!("entry {index} leaves {:02x}{:02x}", hash[0], hash[1]));
+        self.note(&format!("entry {index} has state hash {:02x}{:02x}", hash[0], hash[1]));
         self.check_state(index, &state.read());
         let kept = self.agreement.hashes.len();
         if kept > 20_000 {
@@ -712,7 +712,7 @@ impl World {
         self.agreement.gathered.clear();
         self.agreement.matched.clear();
         let term = self.agreement.term;
-        self.note(&format!("node {heir} leads in term {term} from entry {have}"));
+        self.note(&format!("node {heir} becomes leader of term {term} at entry {have}"));
         if let Some(member) = self.agreement.members.get_mut(&heir) {
             member.term = term;
             member.leader = Some(heir);

@@ -190,9 +190,9 @@ impl World {
     /// Fences a node that the hash comparison has found to be diverged.
     pub fn fence_diverged(&mut self, node: u64, index: u64) {
         if !self.apply_faults.is_damaged(node) {
-            return self.broken("state-hash", format!("node {node} was told that it is wrong at {index}"));
+            return self.broken("state-hash", format!("node {node} was wrongly reported as diverged at {index}"));
         }
-        self.count("lone panics fenced");
+        self.count("single-node panics fenced");
         self.fence(node);
     }
 

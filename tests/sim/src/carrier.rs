@@ -114,7 +114,7 @@ pub fn check_refunds<'r>(tasks: &[Task], records: impl Iterator<Item = &'r CdrRo
             && record.cause.status == OUTAGE_STATUS
             && trunk_legs(&record.legs).all(|leg| leg.cause.is_some_and(|cause| cause.status == OUTAGE_STATUS))
         {
-            return Err(format!("{} spent an attempt on {} during an outage", own.id, record.call));
+            return Err(format!("{} counted an attempt for {} during an outage", own.id, record.call));
         }
     }
     Ok(())

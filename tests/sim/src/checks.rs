@@ -375,8 +375,9 @@ impl World {
         let conversations: Vec<_> = open.map(|row| (row.id, row.state())).collect();
         let (accounts, erasures) = (&state.accounts, &state.erasures);
         format!(
-            "conversations {conversations:?}, accounts {accounts:?}, erasures {erasures:?}, \
-             calls {calls:?}, callbacks {:?}, orphaned legs {}, places {}, far ends {fars:?}, agents {agents:?}",
+            "conversations {conversations:?}, accounts {accounts:?}, erasures {erasures:?}, calls \
+             {calls:?}, callbacks {:?}, orphaned legs {}, saved positions {}, far ends {fars:?}, agents \
+             {agents:?}",
             state.callbacks.values().map(|row| &row.state).collect::<Vec<_>>(),
             state.orphaned_legs.len(),
             state.places.len()
@@ -394,7 +395,7 @@ impl World {
     /// Checks the properties that must hold at the end of a run.
     pub fn check_end(&mut self) {
         let Some(state) = self.agreed_state() else {
-            return self.broken("end", String::from("nobody leads"));
+            return self.broken("end", String::from("no leader"));
         };
         let Some(first) = self.nodes.values().next() else {
             return;
@@ -421,12 +422,12 @@ impl World {
         }
         let twice = records.iter().find(|(_, count)| **count > 1);
         if let Some((call, count)) = twice {
-            let why = format!("{call} left {count} records");
+            let why = format!("{call} has {count} CDRs");
             return self.broken("one-record", why);
         }
         let without = self.arrived.keys().find(|call| !records.contains_key(call));
         if let Some(call) = without {
-            let why = format!("{call} left no record");
+            let why = format!("{call} has no CDR");
             return self.broken("one-record", why);
         }
         if let Some(why) = self.check_actors(&state.read()) {

@@ -323,7 +323,7 @@ impl World {
 
     /// Passes an event to the call actor, or buffers it until the actor is running.
     pub fn report(&mut self, node: u64, life: u64, leg: LegId, event: LegEvent) {
-        self.note(&format!("node {node} hears of {leg}: {event:?}"));
+        self.note(&format!("node {node} reports for {leg}: {event:?}"));
         let Some(own) = self.life(node, life) else {
             return;
         };
@@ -400,7 +400,7 @@ impl World {
             far.leg = Some(leg);
         }
         self.track_failover(call.id);
-        self.note(&format!("node {node} takes {leg} up, far end {far}"));
+        self.note(&format!("node {node} resumes {leg}, far end {far}"));
         if answered {
             self.duty_after(REFRESH, (node, life), leg, Duty::Refresh);
         }

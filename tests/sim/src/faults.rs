@@ -70,7 +70,7 @@ impl World {
                 // Partitions a node from all others, in one or both directions.
                 let until = self.now() + self.chance.span(100, 15_000);
                 let (out, back) = (self.chance.once_in(700), self.chance.once_in(700));
-                self.note(&format!("node {node} is cut off, out {out}, in {back}"));
+                self.note(&format!("node {node} is partitioned, out {out}, in {back}"));
                 for other in 1..=self.plan.nodes {
                     if out {
                         self.cuts.insert((node, other), until);
@@ -84,7 +84,7 @@ impl World {
                 // A link between two nodes fails in one direction.
                 let other = self.chance.within(1, self.plan.nodes);
                 let until = self.now() + self.chance.span(100, 15_000);
-                self.note(&format!("nothing gets from node {node} to node {other}"));
+                self.note(&format!("the link from node {node} to node {other} is down"));
                 self.cuts.insert((node, other), until);
             }
             78..=85 => {

@@ -23,7 +23,7 @@ pub fn change(world: &mut World) -> Option<Command> {
 impl World {
     /// A mobile that has answered may send a confirmation digit.
     pub fn may_confirm(&mut self, far: u64) {
-        let number = self.fars.get(&far).and_then(|far| far.phone.strip_prefix("beyond "));
+        let number = self.fars.get(&far).and_then(|far| far.phone.strip_prefix("pstn"));
         if number.is_some_and(|number| MOBILES.contains(&number))
             && let Some(digit) = self.chance.pick(&['1', '1', '2', '#']).copied()
         {

@@ -146,7 +146,7 @@ pub fn run(plan: Plan) -> Outcome {
         .enable_time()
         .start_paused(true)
         .build()
-        .expect("a runtime without sockets needs nothing that can be missing");
+        .expect("a runtime without I/O always builds");
     runtime.block_on(play(plan))
 }
 

@@ -45,7 +45,7 @@ fn wanted() -> Result<Wanted, String> {
         if matches!(word.as_str(), "--trace" | "--first" | "--customers" | "--channels") {
             continue;
         }
-        let value = words.next().ok_or(format!("{word} wants a value"))?;
+        let value = words.next().ok_or(format!("{word} requires a value"))?;
         let path = match word.as_str() {
             "--record" => Some(&mut wanted.record),
             "--compare" => Some(&mut wanted.compare),
@@ -61,7 +61,7 @@ fn wanted() -> Result<Wanted, String> {
             "--from" => wanted.from = number,
             "--seed" => wanted.seed = Some(number),
             "--hours" => wanted.hours = number,
-            _ => return Err(format!("not known: {word}")),
+            _ => return Err(format!("unknown option: {word}")),
         }
     }
     Ok(wanted)
@@ -80,8 +80,8 @@ fn plan(wanted: &Wanted, seed: u64) -> Plan {
 fn describe(outcome: &Outcome) -> String {
     let longest: Vec<String> = outcome.longest.iter().map(|(property, ms)| format!("{property} {ms}")).collect();
     format!(
-        "seed {}: {} s simulated, {} calls, {} talked, {} for campaigns, {} cases, {} events, \
-         {} entries, {} faults, {} elections, {:?}, trace {}; longest, ms: {}",
+        "seed {}: {} s simulated, {} calls, {} connected, {} for campaigns, {} cases, {} events, {} \
+         entries, {} faults, {} elections, {:?}, trace {}; longest, ms: {}",
         outcome.seed,
         outcome.lasted_ms / 1_000,
         outcome.calls,
@@ -166,7 +166,7 @@ fn many(wanted: &Wanted) -> bool {
     let broken = broken.into_inner().unwrap_or_default();
     let channels = if wanted.channels { " CHANNELS=1" } else { "" };
     for (seed, property) in &broken {
-        println!("again: make sim{channels} SEED={seed}   ({property})");
+        println!("reproduce: make sim{channels} SEED={seed}   ({property})");
     }
     broken.is_empty()
 }

@@ -203,7 +203,7 @@ impl World {
             member.leader = None;
             member.commit = applied;
         }
-        self.note(&format!("node {number} dies, rows lost of {lost} entries"));
+        self.note(&format!("node {number} crashes, losing the rows of {lost} entries"));
     }
 
     /// Suspends a process for `ms` milliseconds.
@@ -213,7 +213,7 @@ impl World {
             && !node.frozen
         {
             node.frozen = true;
-            self.note(&format!("node {number} stands still for {ms} ms"));
+            self.note(&format!("node {number} is frozen for {ms} ms"));
             self.after(ms, Event::Thaw(number));
         }
     }
@@ -227,7 +227,7 @@ impl World {
             return;
         }
         let held = std::mem::take(&mut node.held);
-        self.note(&format!("node {number} goes on with {} waiting", held.len()));
+        self.note(&format!("node {number} resumes with {} deferred events", held.len()));
         for event in held {
             self.after(0, event);
         }
@@ -417,7 +417,7 @@ pub async fn start(sim: &Sim, number: u64) {
         });
         let life = node.incarnation;
         world.clock_applied(number);
-        world.note(&format!("node {number} begins life {life}"));
+        world.note(&format!("node {number} starts incarnation {life}"));
         (state, wakes, context, lived)
     };
     let commands = context.commands.clone();
@@ -542,7 +542,7 @@ impl World {
         };
         let before = std::mem::replace(&mut own.bound, held.clone());
         for address in before.difference(&held) {
-            self.note(&format!("node {number} lets {address} go"));
+            self.note(&format!("node {number} releases {address}"));
             if self.route.get(address) == Some(&number) {
                 self.route.remove(address);
                 // Another node that has the address announces it again.
@@ -555,7 +555,7 @@ impl World {
         for address in &held {
             let fresh = !before.contains(address);
             if fresh {
-                self.note(&format!("node {number} takes {address}"));
+                self.note(&format!("node {number} binds {address}"));
             }
             let answers = self.route.get(address).copied();
             // The rows may be stale: a holder with a lease sees the conflicting announcement and re-announces the

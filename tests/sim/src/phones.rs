@@ -267,7 +267,7 @@ impl World {
     pub fn new_callee(&mut self, uri: &str, address: IpAddr, (leg, epoch): (LegId, u32)) -> Option<u64> {
         // There is a phone for each number behind the trunk.
         let (name, host) = uri.strip_prefix("sip:")?.rsplit_once('@').unwrap_or(("", ""));
-        let phone = if host.starts_with("127.0.4.") { format!("beyond {name}") } else { uri.to_owned() };
+        let phone = if host.starts_with("127.0.4.") { format!("pstn:{name}") } else { uri.to_owned() };
         let far = self.add_far(&phone, false, address, "");
         if let Some(far) = self.fars.get_mut(&far) {
             (far.leg, far.invited_under, far.epoch) = (Some(leg), epoch, epoch);
@@ -308,7 +308,7 @@ impl World {
         }
         let lost = !self.calm && self.chance.once_in(self.plan.lost);
         if lost {
-            return self.note(&format!("far end {number} says {message:?}, lost"));
+            return self.note(&format!("far end {number} sends {message:?}, lost"));
         }
         let travel = self.chance.within(1, 20);
         self.after(travel, Event::Arrive(number, message));
@@ -316,7 +316,7 @@ impl World {
 
     /// Handles a transaction that got no response within 32 s.
     fn given_up(&mut self, number: u64, message: &FromPhone) {
-        self.note(&format!("far end {number} gives {message:?} up"));
+        self.note(&format!("far end {number} times out on {message:?}"));
         if let Some(far) = self.fars.get_mut(&number) {
             // After an unanswered refresh, the phone stays in the call and retries later.
             far.unheard |= !matches!(message, FromPhone::Refresh);
@@ -333,7 +333,7 @@ impl World {
         {
             far.progress = Progress::Over;
             far.over_at = now;
-            self.note(&format!("far end {number} is over"));
+            self.note(&format!("far end {number} has ended"));
         }
     }
 
@@ -482,11 +482,11 @@ impl World {
             phone.fars = before;
             phone.fars.push(number);
         }
-        self.note(&format!("far end {number} at {name} is rung, busy: {busy}"));
-        if name.starts_with("beyond ") && self.is_carrier_down() {
+        self.note(&format!("far end {number} at {name} gets an INVITE, busy: {busy}"));
+        if name.starts_with("pstn") && self.is_carrier_down() {
             return self.after(5, Event::Habit(number, Habit::Refuse(OUTAGE_STATUS)));
         }
-        if name.strip_prefix("beyond ").is_some_and(crate::customers::leads::is_dead) {
+        if name.strip_prefix("pstn").is_some_and(crate::customers::leads::is_dead) {
             return self.after(5, Event::Habit(number, Habit::Refuse(404)));
         }
         let agent = name.contains("agent");
@@ -618,7 +618,7 @@ mod tests {
         assert_eq!(sent("Final(486), lost"), 3, "after 0, 0.5 and 1.5 s");
         sim.world().reach_phone(far, FromExchange::AckRefusal);
         sim.play(40_000).await;
-        assert_eq!(sent("Final(486), lost"), 3, "the ACK ends the repetition");
-        assert_eq!(sent("Ringing, lost"), 1, "180 is given once");
+        assert_eq!(sent("Final(486), lost"), 3, "the ACK stops retransmission");
+        assert_eq!(sent("Ringing, lost"), 1, "180 is sent once");
     }
 }

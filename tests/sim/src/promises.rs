@@ -42,7 +42,7 @@ impl World {
     /// matter, since nothing it proposes is committed.
     pub fn check_over(&mut self, leader: u64, node: u64) {
         if self.agreement.leader == Some(leader) && self.has_lease(node) {
-            let why = format!("node {leader} takes node {node} for dead while it may act");
+            let why = format!("node {leader} considers node {node} dead while it holds a lease");
             self.broken("one-owner", why);
         }
     }
@@ -67,14 +67,14 @@ impl World {
                 _ if is_lost && row.is_some_and(|row| !row.is_over()) => self.count("rescued callers"),
                 _ if transferred.contains(&call) && state.calls.get(&call).is_some_and(|row| !row.is_over()) => {}
                 Some((_, far)) => {
-                    let why = format!("entry {index}: {call} talks to {far} after {}", legs.1);
+                    let why = format!("entry {index}: {call} is bridged to {far} instead of {}", legs.1);
                     self.broken("one-agent", why);
                 }
                 None => {
                     let asked = self.checks.talks.hung_up.remove(&call);
                     let both = [legs.0, legs.1].iter().all(|leg| self.is_talking(*leg));
                     if both && !asked {
-                        let why = format!("entry {index}: nobody ended {call}");
+                        let why = format!("entry {index}: {call} ended without a hangup");
                         self.broken("kept-talk", why);
                     }
                 }

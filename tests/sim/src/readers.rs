@@ -75,9 +75,9 @@ impl Reader {
         let from = self.seen.partition_point(|(key, _)| key < oldest);
         let seen = self.seen.get(from..).unwrap_or_default();
         if let Some((told, seen)) = told.iter().zip(seen).find(|(told, seen)| told != seen) {
-            return Some(format!("{:?} was read where {:?} is told", seen.0, told.0));
+            return Some(format!("read {:?}, but the node serves {:?}", seen.0, told.0));
         }
-        (told.len() != seen.len()).then(|| format!("{} were read where {} are told", seen.len(), told.len()))
+        (told.len() != seen.len()).then(|| format!("read {} events, but the node serves {}", seen.len(), told.len()))
     }
 }
 
@@ -138,11 +138,11 @@ mod tests {
     fn missing_doubled_and_different_events_are_found() {
         let mut reader = Reader { chance: Chance::new(1), node: 1, seen: told(0..9) };
         assert_eq!(reader.differs(&told(0..9)), None);
-        assert_eq!(reader.differs(&told(4..9)), None, "older ones are gone");
+        assert_eq!(reader.differs(&told(4..9)), None, "older events have expired");
         assert!(reader.differs(&told(0..10)).is_some(), "the last is missing");
         assert!(reader.differs(&told(0..8)).is_some(), "one too many");
         reader.seen[5].1 = 77;
-        assert!(reader.differs(&told(0..9)).is_some(), "another was told");
+        assert!(reader.differs(&told(0..9)).is_some(), "one event differs");
         reader.seen.remove(5);
         assert!(reader.differs(&told(0..9)).is_some(), "one is missing");
     }

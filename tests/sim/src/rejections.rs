@@ -59,7 +59,7 @@ impl World {
         if let Some(at) = all.rejected_at(call.id)
             && all.resumed.get(&call.id).is_none_or(|resumed| *resumed > at + SKEW_MS)
         {
-            self.broken("rejected-call", format!("{} goes on after its rejection at {at} ms", call.id));
+            self.broken("rejected-call", format!("{} continues after its rejection at {at} ms", call.id));
         }
     }
 }

@@ -200,7 +200,7 @@ impl World {
                 None => FromExchange::Cancel(epoch),
             };
             let far = dialog.or_else(|| self.far_of.get(&leg).copied());
-            self.note(&format!("node {node} tells {far:?} that {leg} is left over"));
+            self.note(&format!("node {node} terminates orphaned {leg} at far end {far:?}"));
             if let Some(far) = far {
                 self.reply(node, life, far, message);
             }

@@ -19,12 +19,12 @@ const CLUSTER_PORT: u16 = 7_400;
 impl Apart {
     /// Takes a node's link down, cutting it off from both nodes and phones.
     pub fn cut(&self, number: u8) {
-        ip(&format!("link set n{number} down")).expect("the link is there");
+        ip(&format!("link set n{number} down")).expect("the link exists");
     }
 
     /// Brings a node's link back up.
     pub fn mend(&self, number: u8) {
-        ip(&format!("link set n{number} up")).expect("the link is there");
+        ip(&format!("link set n{number} up")).expect("the link exists");
     }
 
     /// Simulates a power loss: the node dies without its peers getting a FIN or RST. Returns the time of the kill.
@@ -43,7 +43,7 @@ impl Apart {
     pub fn lose(&self, from: u8, address: IpAddr) {
         let name = self.namespace(from);
         let entry = format!("{address} lladdr {NOBODY} dev lan nud permanent");
-        ip(&format!("-n {name} neigh replace {entry}")).expect("the namespace is there");
+        ip(&format!("-n {name} neigh replace {entry}")).expect("the namespace exists");
     }
 
     /// Undoes [`Self::blackhole`], if it is in effect.
@@ -148,6 +148,6 @@ impl Apart {
 
     /// Stops a node with SIGTERM and waits for it to exit.
     pub fn end(&mut self, number: u8) {
-        self.nodes[at(number)].take().expect("the node runs").terminate();
+        self.nodes[at(number)].take().expect("the node is running").terminate();
     }
 }

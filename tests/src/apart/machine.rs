@@ -18,7 +18,7 @@ pub struct Disk(PathBuf);
 impl Disk {
     /// Creates `dir` and mounts a tmpfs of this size on it. Reports a skip and returns `None` if mounting fails.
     pub fn mount(folder: &Path, megabytes: u32) -> Option<Self> {
-        std::fs::create_dir_all(folder).expect("a temporary folder is writable");
+        std::fs::create_dir_all(folder).expect("writable directory");
         let mut mount = Command::new("mount");
         let size = format!("size={megabytes}m");
         mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder);
@@ -33,9 +33,9 @@ impl Disk {
     pub fn fill(&self) {
         let mut options = File::options();
         let file = options.create(true).append(true).open(self.0.join("ballast"));
-        let mut file = file.expect("there is room for a name");
+        let mut file = file.expect("the ballast file opens");
         let filled = std::io::copy(&mut std::io::repeat(0), &mut file);
-        assert!(filled.is_err(), "the disk has an end");
+        assert!(filled.is_err(), "the disk fills up");
     }
 
     /// Fills the disk until this many megabytes are left.
@@ -44,13 +44,13 @@ impl Disk {
         let free = room.blocks_available() * room.fragment_size();
         let ballast = free.saturating_sub(megabytes << 20);
         let zeros = std::io::Read::take(std::io::repeat(0), ballast);
-        let mut file = File::create(self.0.join("ballast")).expect("there is room for a name");
-        std::io::copy(&mut { zeros }, &mut file).expect("there is room for that");
+        let mut file = File::create(self.0.join("ballast")).expect("the ballast file is created");
+        std::io::copy(&mut { zeros }, &mut file).expect("enough free space");
     }
 
     /// Frees the space again.
     pub fn clear(&self) {
-        std::fs::remove_file(self.0.join("ballast")).expect("it was filled");
+        std::fs::remove_file(self.0.join("ballast")).expect("the ballast file exists");
     }
 }
 
@@ -67,9 +67,9 @@ impl Apart {
         let data = self.node_folder(number).join("data");
         let mut copy = Command::new("cp");
         copy.arg("-a").arg(&data).arg(folder);
-        assert!(copy.status().is_ok_and(|status| status.success()), "copied");
-        std::fs::remove_dir_all(&data).expect("a node that has ended holds nothing open");
-        std::os::unix::fs::symlink(folder, &data).expect("a temporary folder is writable");
+        assert!(copy.status().is_ok_and(|status| status.success()), "cp failed");
+        std::fs::remove_dir_all(&data).expect("removable data directory");
+        std::os::unix::fs::symlink(folder, &data).expect("writable directory");
     }
 
     /// Starts a node without `CAP_NET_ADMIN` and `CAP_NET_RAW`, as under a plain service account. Does not wait for
@@ -87,7 +87,7 @@ impl Apart {
 
     /// A node's exit code, if it exits within `timeout`.
     pub fn exit_code(&mut self, number: u8, within: Duration) -> Option<i32> {
-        let child = self.nodes[at(number)].as_mut().expect("the node runs");
+        let child = self.nodes[at(number)].as_mut().expect("the node is running");
         let status = child.wait(within)?;
         self.nodes[at(number)] = None;
         status.code()

@@ -59,7 +59,7 @@ impl Build {
             description,
             hardware,
             binaries: checksum(binaries.concat()),
-            boot: checksum(fs::read("/proc/sys/kernel/random/boot_id").expect("Linux has it")),
+            boot: checksum(fs::read("/proc/sys/kernel/random/boot_id").expect("procfs is mounted")),
             objections,
         }
     }
@@ -132,7 +132,7 @@ fn hardware() -> String {
     };
     let model = field("/proc/cpuinfo", "model name").unwrap_or_else(|| std::env::consts::ARCH.to_owned());
     let kib = field("/proc/meminfo", "MemTotal").and_then(|kib| kib.parse::<f64>().ok());
-    let gib = kib.expect("Linux reports it") / 1_048_576.0;
+    let gib = kib.expect("MemTotal in /proc/meminfo") / 1_048_576.0;
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     format!("{cores} cores of {model} with {gib:.0} GiB")
 }
@@ -153,7 +153,7 @@ pub fn wait_until_idle(timeout: Duration) -> f64 {
 /// The larger of two readings: process times miss other containers, and some virtual
 /// machines only sample `/proc/stat`.
 fn background_percent() -> f64 {
-    let read = || [machine_cpu_ms(), busy_ms(&fs::read_to_string("/proc/stat").expect("Linux has it"))];
+    let read = || [machine_cpu_ms(), busy_ms(&fs::read_to_string("/proc/stat").expect("procfs is mounted"))];
     let before = read();
     std::thread::sleep(IDLE_WINDOW);
     let after = read();

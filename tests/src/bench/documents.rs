@@ -22,7 +22,7 @@ impl Figures<'_> {
     pub fn get(&self, figure: Figure) -> Result<f64, String> {
         let name = format!("{figure:?}");
         let found = self.0.iter().find_map(|section| section.notes.figures.get(&name));
-        found.copied().ok_or_else(|| format!("no section recorded the figure {name}"))
+        found.copied().ok_or_else(|| format!("no section recorded the metric {name}"))
     }
 }
 

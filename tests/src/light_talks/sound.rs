@@ -79,11 +79,11 @@ struct Sound {
 /// Starts the thread, with its socket at this address.
 pub(super) fn start(address: SocketAddr, cipher: Option<fn() -> Encrypt>) -> (Sender<Order>, JoinHandle<()>) {
     let socket = UdpSocket::bind(address).expect("the port is free");
-    socket.set_nonblocking(true).expect("any socket can");
+    socket.set_nonblocking(true).expect("non-blocking socket");
     // Only root may exceed the system's buffer limit.
     setsockopt(&socket, sockopt::RcvBufForce, &BUFFER_BYTES)
         .or_else(|_| setsockopt(&socket, sockopt::RcvBuf, &BUFFER_BYTES))
-        .expect("the kernel gives as much as it may");
+        .expect("SO_RCVBUF succeeds");
     let mut packet = vec![0; HEADER];
     packet[0] = 0x80;
     packet.extend((0..SAMPLES).map(|n| g711::encode(tone::sample(400, u64::from(n)))));

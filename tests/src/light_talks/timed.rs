@@ -53,7 +53,7 @@ struct Callers<'p> {
 pub fn run(pairs: &[Pair], rate: u32, talk: Duration) -> Vec<Setup> {
     let socket = Arc::new(UdpSocket::bind(SIP).expect("the port is free"));
     arrival::note_times(&socket);
-    socket.set_read_timeout(Some(Duration::from_millis(100))).expect("it is not zero");
+    socket.set_read_timeout(Some(Duration::from_millis(100))).expect("non-zero timeout");
     let (sender, received) = channel();
     let weak = Arc::downgrade(&socket);
     let responder = std::thread::spawn(move || respond(&weak, &sender));
@@ -99,7 +99,7 @@ impl<'p> Callers<'p> {
         self.calls.retain(|_, call| now < call.invited + self.talk + DEADLINE);
         for call in self.calls.values_mut().filter(|call| call.due <= now) {
             let sent = self.socket.send_to(&call.request.message.bytes(), call.request.server);
-            sent.expect("loopback takes it");
+            sent.expect("loopback send succeeds");
             call.due = now + T1;
         }
     }
@@ -180,7 +180,7 @@ mod tests {
         const DELAY: Duration = Duration::from_millis(30);
         let _network = Network::own();
         let proxy = UdpSocket::bind("127.0.0.1:0").expect("a free port");
-        proxy.set_read_timeout(Some(DEADLINE)).expect("it is not zero");
+        proxy.set_read_timeout(Some(DEADLINE)).expect("non-zero timeout");
         let server = proxy.local_addr().expect("bound");
         std::thread::spawn(move || {
             let mut buffer = [0; 8_192];
@@ -191,7 +191,7 @@ mod tests {
                     (Some("INVITE"), _) => std::thread::sleep(DELAY),
                     _ => {}
                 }
-                proxy.send_to(&message.bytes(), SIP).expect("loopback takes it");
+                proxy.send_to(&message.bytes(), SIP).expect("loopback send succeeds");
             }
         });
         let pairs = ["1001", "barred", "1003"].map(|caller| Pair {

@@ -205,7 +205,7 @@ impl Service {
         let number = request.cseq().map_or(0, |(number, _)| number);
         let last = state.numbers.insert(request.call_id(), number);
         if last.is_some_and(|last| last >= number) {
-            state.wrong.push(format!("number {number} after {last:?}"));
+            state.wrong.push(format!("CSeq {number} after {last:?}"));
             return answer(request, 500);
         }
         let asked = request.header("Expires").and_then(|text| text.parse().ok());

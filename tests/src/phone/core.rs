@@ -789,14 +789,14 @@ impl Core {
     }
 
     pub fn view(&self, call_id: &str) -> View {
-        self.lock().calls.get(call_id).expect("calls are kept").view.clone()
+        self.lock().calls.get(call_id).expect("known Call-ID").view.clone()
     }
 
     pub fn audio(&self, call_id: &str) -> Arc<Audio> {
-        Arc::clone(&self.lock().calls.get(call_id).expect("calls are kept").audio)
+        Arc::clone(&self.lock().calls.get(call_id).expect("known Call-ID").audio)
     }
 
     pub fn peer_message(&self, call_id: &str) -> Message {
-        self.lock().calls.get(call_id).expect("calls are kept").peer_message.clone()
+        self.lock().calls.get(call_id).expect("known Call-ID").peer_message.clone()
     }
 }

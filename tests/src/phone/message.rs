@@ -346,7 +346,7 @@ mod tests {
             .with("From", "\"A; b\" <sip:1001@127.0.0.1;user=phone>;tag=t1")
             .with("CSeq", "7 INVITE")
             .with_sdp("v=0\r\nc=IN IP4 127.0.0.9\r\nm=audio 4000 RTP/AVP 0\r\na=sendonly\r\n".into());
-        let again = Message::parse(&message.bytes()).expect("our own text");
+        let again = Message::parse(&message.bytes()).expect("valid SIP");
         assert_eq!(again.branch().as_deref(), Some("z9hG4bKx"));
         assert_eq!(again.tag("From").as_deref(), Some("t1"));
         assert_eq!(again.user("From"), "1001");
@@ -386,12 +386,12 @@ mod tests {
             ("GET", "/dir/index.html"),
             ("Mufasa", "Circle Of Life"),
         )
-        .expect("MD5 is spoken");
+        .expect("MD5 is supported");
         assert!(value.contains("response=\"670fd8c2df070c60b045671b8b24ff02\""), "{value}");
         let other = "Digest algorithm=SHA-256, realm=\"a\", nonce=\"n\", qop=\"auth\"";
         let answer = |known: &[Algorithm]| authorization(other, known, ("M", "u"), ("a", "b"));
         assert_eq!(answer(&[Algorithm::Md5]), None);
-        let value = answer(&[Algorithm::Md5, Algorithm::Sha256]).expect("SHA-256 is spoken");
+        let value = answer(&[Algorithm::Md5, Algorithm::Sha256]).expect("SHA-256 is supported");
         let response = value.split("response=\"").nth(1).and_then(|rest| rest.find('"'));
         assert_eq!(response, Some(64), "{value}");
     }

@@ -15,7 +15,7 @@ fn a_call_is_answered_heard_held_and_ended() {
     b.set_policy(Policy::Answer { after: Duration::from_millis(50), talk: None });
     let call = a.call(b.address(), "b");
     assert!(call.answered(SHORT));
-    let other = b.incoming(0, SHORT).expect("it arrived");
+    let other = b.incoming(0, SHORT).expect("an incoming call");
     assert_eq!(other.view().peer, "a");
     call.wait(SHORT, |_| call.audio().hears(620)).expect("a hears b");
     other.wait(SHORT, |_| other.audio().hears(440)).expect("b hears a");
@@ -34,7 +34,7 @@ fn busy_and_cancel_end_a_call() {
     assert_eq!(call.ended(SHORT).and_then(|view| view.status), Some(486));
     b.set_policy(Policy::Ring);
     let call = a.call(b.address(), "b");
-    call.wait(SHORT, |view| view.phase == Phase::Ringing).expect("it rings");
+    call.wait(SHORT, |view| view.phase == Phase::Ringing).expect("the call rings");
     call.hang_up();
     assert_eq!(call.ended(SHORT).and_then(|view| view.status), Some(487));
     assert_eq!(b.calls()[1].ended(SHORT).and_then(|view| view.status), Some(487));
@@ -54,7 +54,7 @@ fn a_caller_is_sent_on_and_audio_moves() {
     assert!(call.answered(SHORT));
     let host = IpAddr::from([127, 0, 0, 63]);
     assert_eq!(call.move_audio(host), Some(200));
-    let other = b.incoming(1, SHORT).expect("it arrived");
+    let other = b.incoming(1, SHORT).expect("an incoming call");
     let named = other.view().peer_audio;
     assert_eq!(named.map(|audio| audio.ip()), Some(host));
     other.wait(SHORT, |_| other.audio().hears(440)).expect("b hears a");
@@ -66,11 +66,11 @@ fn two_phones_change_to_fax_and_back() {
     b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let call = a.call(b.address(), "b");
     assert!(call.answered(SHORT));
-    let other = b.incoming(0, SHORT).expect("it arrived");
+    let other = b.incoming(0, SHORT).expect("an incoming call");
     assert_eq!(call.offer_fax(), Some(200));
     let page = vec![0, 1, 2, 3];
     call.audio().send_fax(vec![page.clone()]);
-    other.wait(SHORT, |_| other.audio().fax() == [page.clone()]).expect("it arrives as it is");
+    other.wait(SHORT, |_| other.audio().fax() == [page.clone()]).expect("the datagram arrives unchanged");
     assert_eq!(call.end_fax(), Some(200));
     other.wait(SHORT, |_| other.audio().hears(440)).expect("b hears a again");
 }

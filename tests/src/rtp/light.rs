@@ -51,7 +51,7 @@ impl Light {
     }
 
     pub(super) fn serve(&self, socket: UdpSocket, shared: Arc<Mutex<Shared>>) {
-        socket.set_nonblocking(true).expect("a socket can be so");
+        socket.set_nonblocking(true).expect("non-blocking socket");
         let port = socket.local_addr().expect("bound").port();
         let mut packet = vec![0x80, 0, 0, 0, 0, 0, 0, 0, 0x57, 0];
         packet.extend(port.to_be_bytes());
@@ -64,7 +64,7 @@ impl Light {
             sequence: port,
             timestamp: 0,
         };
-        self.ends.send(end).expect("the thread runs");
+        self.ends.send(end).expect("the pump thread is running");
     }
 }
 
@@ -83,7 +83,7 @@ fn run(added: &Receiver<End>) {
         }
         for end in added.try_iter() {
             let fewest = moments.iter_mut().min_by_key(|ends| ends.len());
-            fewest.expect("there are moments").push(end);
+            fewest.expect("at least one slot").push(end);
         }
         moments[moment].retain_mut(|end| end.turn(&mut buffer));
         due += PACKET_TIME / MOMENTS;

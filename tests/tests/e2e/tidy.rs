@@ -48,7 +48,7 @@ const ENGINE: &str = "actors/engine/src/machine.rs";
 /// Every file in the repository, outside `.git` and `target`.
 fn files() -> Vec<PathBuf> {
     fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
-        let entries = std::fs::read_dir(folder).expect("a listed folder can be read");
+        let entries = std::fs::read_dir(folder).expect("readable directory");
         for entry in entries.flatten() {
             let path = entry.path();
             let name = entry.file_name();
@@ -67,7 +67,7 @@ fn files() -> Vec<PathBuf> {
 }
 
 fn relative(path: &Path) -> String {
-    path.strip_prefix(repository()).expect("found below the root").display().to_string()
+    path.strip_prefix(repository()).expect("a path under the repository root").display().to_string()
 }
 
 /// The relative path and content of each file that ends in one of `suffixes`.
@@ -89,7 +89,7 @@ fn crates_depend_downward_only() {
         .manifest_path(repository().join("Cargo.toml"))
         .no_deps()
         .exec()
-        .expect("cargo describes the workspace");
+        .expect("cargo metadata");
     let tier = |name: &str| {
         let short = name.strip_prefix("strowger-").unwrap_or(name);
         TIERS.iter().position(|tier| tier.contains(&short)).unwrap_or_else(|| panic!("{name} is in no tier"))
@@ -146,17 +146,17 @@ fn a_stage_is_known_in_its_own_file() {
             }
         }
     }
-    assert!(wrong.is_empty(), "ask the row or `Stage::view`: {wrong:#?}");
+    assert!(wrong.is_empty(), "use the row's methods or `Stage::view`: {wrong:#?}");
 }
 
 #[test]
 fn rules_that_follow_from_changes_run_from_one_place() {
     let sources = texts(&[".rs"]);
     let engine = sources.iter().find(|(path, _)| path == ENGINE);
-    let (_, engine) = engine.expect("the engine has a file");
+    let (_, engine) = engine.expect("the engine source");
     let executed = "let reply = self.execute(rows, command);";
-    let (_, after) = engine.split_once(executed).expect("`apply` has it");
-    let (after, _) = after.split_once("\n    }").expect("`apply` ends");
+    let (_, after) = engine.split_once(executed).expect("`apply` calls `execute`");
+    let (after, _) = after.split_once("\n    }").expect("the end of `apply`");
     let called = after.lines().filter_map(|line| {
         let (name, _) = line.trim().strip_prefix("self.")?.split_once('(')?;
         Some(name)
@@ -251,7 +251,7 @@ fn every_error_code_has_a_page_and_every_page_a_code() {
     let without_page: Vec<_> = used.difference(&pages).collect();
     let without_use: Vec<_> = pages.difference(&used).collect();
     assert!(without_page.is_empty(), "codes without a page in docs/errors: {without_page:?}");
-    assert!(without_use.is_empty(), "pages whose code nothing can show: {without_use:?}");
+    assert!(without_use.is_empty(), "pages for unused codes: {without_use:?}");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn links_in_documents_lead_somewhere() {
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".md"]) {
         let folder = repository().join(&path);
-        let folder = folder.parent().expect("a file lies in a folder");
+        let folder = folder.parent().expect("a parent directory");
         for (at, _) in text.match_indices("](") {
             let target = text[at + 2..].split(')').next().unwrap_or_default();
             let file = target.split(['#', ' ']).next().unwrap_or_default();
@@ -294,7 +294,7 @@ fn no_file_names_a_folder_of_one_machine() {
 
 #[test]
 fn documents_name_make_targets_that_exist() {
-    let makefile = std::fs::read_to_string(repository().join("Makefile")).expect("there is one");
+    let makefile = std::fs::read_to_string(repository().join("Makefile")).expect("readable Makefile");
     let targets: BTreeSet<&str> =
         makefile.lines().filter_map(|line| line.strip_prefix(".PHONY:")).flat_map(str::split_whitespace).collect();
     let listed = makefile.lines().filter(|line| line.contains(" ## "));
@@ -304,7 +304,7 @@ fn documents_name_make_targets_that_exist() {
         "`make help` lists every other target, and at most 16: add an option instead"
     );
     for target in ["build", "demo", "test", "package", "install", "help"] {
-        assert!(targets.contains(target), "the interface promises `make {target}`");
+        assert!(targets.contains(target), "`make {target}` must exist");
     }
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".md"]) {
@@ -420,7 +420,7 @@ fn tables_name_code_that_exists() {
                 && is_glossary
             {
                 let missing = quoted(last).filter(|name| !is_known(name));
-                wrong.extend(missing.map(|name| format!("{path}: nothing is called {name}")));
+                wrong.extend(missing.map(|name| format!("{path}: unknown identifier {name}")));
             }
         }
     }

@@ -357,7 +357,7 @@ mod tests {
         };
         match carry_out(state, Command::CallArrived(arrived)) {
             Reply::Call { call, .. } => call,
-            refused => panic!("the call is admitted: {refused:?}"),
+            refused => panic!("the call was not admitted: {refused:?}"),
         }
     }
 
@@ -371,7 +371,7 @@ mod tests {
         };
         state.assign_within(0);
         assert_eq!(offers(&state), 0);
-        assert_eq!(state.dispatch, state.derived_dispatch(), "as after a start");
+        assert_eq!(state.dispatch, state.derived_dispatch(), "dispatch differs from its rebuild after a restart");
 
         state.flush(&mut Forgetful);
         state.meta.now = state.meta.now.plus(limits::ASSIGN_AGAIN_MS);

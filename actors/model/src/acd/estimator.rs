@@ -153,7 +153,7 @@ mod tests {
             [(1, 1, 105_000), (1, 10, 15_000), (6, 1, 605_000), (6, 10, 65_000), (10_000, 100, 10_005_000)]
         {
             let told = estimator.expected_ms(ahead(&estimator, turns, agents));
-            assert_eq!(told, Some(expected), "{turns} turns, {agents} agents");
+            assert_eq!(told, Some(expected), "position {turns}, {agents} agents");
         }
     }
 
@@ -178,7 +178,7 @@ mod tests {
         // One caller abandons per 120 s of waiting, and two agents serve one caller every 50 s. Positions 3, 2 and 1
         // therefore take 1 / (2/100 + k/120), for k = 2, 1, 0.
         let exact = 1.0 / (0.02 + 2.0 / 120.0) + 1.0 / (0.02 + 1.0 / 120.0) + 50.0 + 5.0;
-        let told = estimator.expected_ms(ahead(&estimator, 3, 2)).expect("known");
+        let told = estimator.expected_ms(ahead(&estimator, 3, 2)).expect("an estimate");
         assert!((told as f64 / 1_000.0 - exact).abs() < exact * 0.02, "{told} {exact}");
         let without = ahead(&estimator, 3, 2).work_ms / 2;
         assert!(told < without);
@@ -189,7 +189,7 @@ mod tests {
         let mut estimator = WaitEstimator::default();
         (0..1_000).for_each(|_| call(&mut estimator, 85_000));
         (0..400).for_each(|_| call(&mut estimator, 285_000));
-        let cycle_ms = estimator.cycle_ms().expect("known");
+        let cycle_ms = estimator.cycle_ms().expect("a mean service time");
         assert!((290_000..=300_000).contains(&cycle_ms), "{cycle_ms}");
     }
 

@@ -267,7 +267,7 @@ mod tests {
     #[test]
     fn a_rule_shown_reads_the_same() {
         for text in ["a>=1 & (b>=2 | c>=3)", "a>=1 | b>=2 & c>=3", "a>=10"] {
-            let rule = SkillRule::parse(text).expect("a rule");
+            let rule = SkillRule::parse(text).expect("valid rule");
             assert_eq!(rule.to_string(), text);
             assert_eq!(SkillRule::parse(&rule.to_string()), Ok(rule));
         }

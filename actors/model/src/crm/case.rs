@@ -468,7 +468,7 @@ mod tests {
     #[test]
     fn owners_are_written_as_they_are_read() {
         for text in ["agent:anna", "team:service", "queue:main"] {
-            let owner = CaseOwner::parse(text).unwrap_or_else(|| panic!("{text} is an owner"));
+            let owner = CaseOwner::parse(text).unwrap_or_else(|| panic!("{text} should parse"));
             assert_eq!(owner.to_string(), text);
         }
         for text in ["anna", "agent:", "phone:101", "nobody", ""] {
@@ -482,7 +482,7 @@ mod tests {
         let spec = CaseSpec { steps: steps.into(), ..CaseSpec::default() };
         let next = |title: &str| spec.next_step(title).map(|step| step.title.as_str());
         for (from, to) in [("", Some("check")), ("check", Some("repair")), ("send", None)] {
-            assert_eq!(next(from), to, "behind {from}");
+            assert_eq!(next(from), to, "after {from}");
         }
     }
 }

@@ -248,17 +248,17 @@ mod tests {
     #[test]
     fn numbers_are_kept_in_one_way_only() {
         for text in ["0", "7", "-7", "1299.9", "0.125", "1.2340", "1234.567", "-0.000001"] {
-            let number = Decimal::parse(text).unwrap_or_else(|| panic!("{text} is kept like this"));
+            let number = Decimal::parse(text).unwrap_or_else(|| panic!("{text} is canonical"));
             assert_eq!(number.to_string(), text);
         }
         for text in ["", "-", "-0", "007", "1.50", "1.", ".5", "1,5", "1.234", "1e3", "٣"] {
             assert_eq!(Decimal::parse(text), None, "{text}");
         }
         let most = "999999999999.999999";
-        assert_eq!(Decimal::parse(most).expect("it fits").to_string(), most);
+        assert_eq!(Decimal::parse(most).expect("within range").to_string(), most);
         assert_eq!(Decimal::parse("1000000000000"), None);
         let rounded = Decimal::from_digits(false, "999999999999", "9999995");
-        assert_eq!(rounded, None, "it would have a digit too many");
+        assert_eq!(rounded, None, "rounding overflows the integer digits");
         let third = Decimal::from_digits(true, "0033", "3333335");
         assert_eq!(third, Some(Decimal::from_millionths(-33_333_334)));
     }
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn each_form_reads_its_own_texts_and_no_others() {
         let words = FieldType::Choice(vec!["north".to_owned(), "south".to_owned()]);
-        let day = Date::new(2026, 11, 22).expect("a day");
+        let day = Date::new(2026, 11, 22).expect("valid date");
         for (form, text, wanted) in [
             (FieldType::Date, "2026-11-22", Some(FieldValue::Date(day))),
             (FieldType::Date, "2026-02-30", None),
@@ -293,7 +293,7 @@ mod tests {
         let fields = [FieldSpec::new("age", "Age", FieldType::Number)];
         assert_eq!(check_values(&fields, None, &texts("7")), Ok(()));
         assert_eq!(check_values(&fields, Some(&texts("old")), &texts("old")), Ok(()));
-        let why = check_values(&fields, Some(&texts("7")), &texts("old")).expect_err("no number");
+        let why = check_values(&fields, Some(&texts("7")), &texts("old")).expect_err("not a number");
         assert!(why.contains("age is not a number"), "{why}");
         assert_eq!(check_values(&fields, Some(&texts("7")), &BTreeMap::new()), Ok(()));
     }

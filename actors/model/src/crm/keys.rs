@@ -262,7 +262,7 @@ mod tests {
     fn an_index_row_ends_with_its_customer() {
         let (tenant, id) = (TenantId::from("t"), CustomerId::from("7"));
         assert_eq!(id_of_name(&by_name(&tenant, "Amy Lee", &id)), Some(id.clone()));
-        let number = E164::from_digits("861062345678").expect("a number");
+        let number = E164::from_digits("861062345678").expect("valid number");
         let before = super::number(&tenant, number).len();
         let key = by_number(&tenant, number, &id);
         assert_eq!(id_after(&key, before), Some(id));

@@ -177,7 +177,7 @@ mod tests {
 
     fn customer(id: &str, numbers: &[&str], fields: &[(&str, &str)]) -> Customer {
         let text = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
-        let numbers = numbers.iter().map(|one| one.parse().expect("a number"));
+        let numbers = numbers.iter().map(|one| one.parse().expect("valid number"));
         Customer {
             tenant: TenantId::from("t"),
             profile: Profile {
@@ -211,14 +211,14 @@ mod tests {
         let mut from = customer("A", &["+4915111111111", shared], &[("city", "Bonn"), ("size", "M"), ("note", "")]);
         from.profile.tier = Some("gold".to_owned());
         let into = customer("B", &[shared], &[("city", "Berlin"), ("size", "")]);
-        let merged = plan(&from, &into).expect("the same person");
+        let merged = plan(&from, &into).expect("mergeable customers");
         let numbers = merged.profile.numbers.iter().map(ToString::to_string);
         assert_eq!(numbers.collect::<Vec<_>>(), [shared, "+4915111111111"]);
         assert_eq!(merged.profile.id.as_str(), "B");
         assert_eq!(merged.profile.tier.as_deref(), Some("gold"));
         assert_eq!(merged.profile.fields["city"], "Berlin");
         assert_eq!(merged.profile.fields["size"], "M");
-        assert!(!merged.profile.fields.contains_key("note"), "it was empty");
+        assert!(!merged.profile.fields.contains_key("note"), "empty fields are not copied");
         let tags = merged.profile.tags.iter().map(String::as_str);
         assert_eq!(tags.collect::<Vec<_>>(), ["A", "B"]);
         let left = merged.left_out.iter();
@@ -231,9 +231,9 @@ mod tests {
     fn customers_of_different_companies_stay_apart() {
         let (from, mut into) = (customer("A", &[], &[]), customer("B", &[], &[]));
         into.profile.client = Some("acme".into());
-        let why = plan(&from, &into).expect_err("one is of acme");
+        let why = plan(&from, &into).expect_err("clients differ");
         assert!(why.contains("acme") && why.contains("stay apart"), "{why}");
         assert!(plan(&into, &from).is_err());
-        assert!(plan(&from, &from).is_err(), "one customer is no two");
+        assert!(plan(&from, &from).is_err(), "self-merge is rejected");
     }
 }

@@ -275,7 +275,7 @@ mod tests {
         DataSubject {
             customer: Some(CustomerId::from("C-7")),
             name: "Anna Meyer".to_owned(),
-            ..DataSubject::from_number("+493012345678".parse().expect("a number"))
+            ..DataSubject::from_number("+493012345678".parse().expect("valid number"))
         }
     }
 

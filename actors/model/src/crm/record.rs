@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn purchase_names_its_product_by_id() {
         let site = Site::default();
-        let kind = site.kind(&"purchase".into()).expect("it is built in");
+        let kind = site.kind(&"purchase".into()).expect("built-in kind");
         let fields = [("product", "WM-7"), ("price", "499.5")];
         let fields = fields.map(|(name, text)| (name.to_owned(), text.to_owned()));
         let purchase = Record {

@@ -343,7 +343,7 @@ mod tests {
     fn last_outcome_holds_and_earlier_ones_stay() {
         let mut summary = WrapUpSummary::default();
         assert!(summary.write(chosen("order", "a1", 1)));
-        assert!(!summary.write(chosen("order", "a1", 2)), "it stands already");
+        assert!(!summary.write(chosen("order", "a1", 2)), "duplicate outcome");
         assert!(summary.write(chosen("question", "b1", 3)));
         assert_eq!(summary.outcome(), Some("question"));
         assert_eq!(summary.outcome_of(&AgentId::from("a1")), Some("order"));
@@ -373,9 +373,9 @@ mod tests {
         assert_eq!(summary.joined_notes(), "old\n\nwants tea\n\ngets it\n\nwell done");
         assert_eq!(summary.note_of(&AgentId::from("b1")), Some("gets it"));
         assert_eq!(summary.note_by(None, "sue"), Some("well done"));
-        assert_eq!(summary.note_by(None, "tom"), None, "it is somebody else's");
+        assert_eq!(summary.note_by(None, "tom"), None, "the note belongs to another token");
         assert!(summary.write(note(Some("b1"), "b1", "")));
-        assert!(!summary.write(note(Some("b1"), "b1", "")), "it is gone");
+        assert!(!summary.write(note(Some("b1"), "b1", "")), "already removed");
         assert_eq!(summary.notes.len(), 2);
         for agent in 0..100 {
             summary.write(note(Some(&format!("c{agent}")), "c", "x"));
@@ -395,13 +395,13 @@ mod tests {
             })
         };
         let mut summary = WrapUpSummary::default();
-        assert!(!summary.write(way("order", "a1", &[])), "nothing is chosen");
+        assert!(!summary.write(way("order", "a1", &[])), "an empty path is not stored");
         assert!(summary.write(way("order", "a1", &["new"])));
         assert!(summary.write(way("order", "a1", &["new", "by post"])));
         assert!(!summary.write(way("order", "a1", &["new", "by post"])));
         assert!(summary.write(way("repair", "b1", &["leaks"])));
         assert_eq!(summary.joined_script_paths(), "order: new → by post; repair: leaks");
-        assert!(summary.write(way("order", "a1", &[])), "it begins anew");
+        assert!(summary.write(way("order", "a1", &[])), "an empty path resets the script");
         assert_eq!(summary.joined_script_paths(), "repair: leaks");
         for agent in 0..100 {
             summary.write(way("order", &format!("c{agent}"), &["new"]));

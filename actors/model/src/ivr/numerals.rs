@@ -18,7 +18,7 @@ static MANDARIN: LazyLock<NumberRules<'static>> =
     LazyLock::new(|| read(include_str!("../../../../node/sounds/zh/rules")));
 
 fn read(rules: &'static str) -> NumberRules<'static> {
-    NumberRules::parse(rules).expect("a test reads these rules, which are part of the program")
+    NumberRules::parse(rules).expect("built-in rules are valid")
 }
 
 pub fn built_in_rules(language: Language) -> &'static NumberRules<'static> {

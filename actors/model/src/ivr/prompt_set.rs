@@ -98,10 +98,10 @@ mod tests {
         };
         let number = |value: &str| own.spell_out(ValueKind::Number, value);
         assert_eq!(number("22").as_deref(), Some("zweiundzwanzig"));
-        assert_eq!(number("30"), None, "its word is missing");
-        assert_eq!(number("two"), None, "it is no number");
+        assert_eq!(number("30"), None, "missing prompt");
+        assert_eq!(number("two"), None, "not a number");
         assert_eq!(own.spell_out(ValueKind::Date, "2026-12-24"), None);
-        let sounds = own.audio_for(ValueKind::Number, "21").expect("all are there");
+        let sounds = own.audio_for(ValueKind::Number, "21").expect("all prompts exist");
         let sounds: Vec<u8> = sounds.iter().map(|sound| sound.0[0]).collect();
         assert_eq!(sounds, [1, 3, 4]);
         let digits = own.spell_out(ValueKind::Text, "12");

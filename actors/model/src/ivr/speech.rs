@@ -291,7 +291,7 @@ mod tests {
     #[test]
     fn keys_are_those_of_a_telephone() {
         for c in "0123456789*#ABCDabcd".chars() {
-            let key = DtmfDigit::parse(c).expect("a key");
+            let key = DtmfDigit::parse(c).expect("valid DTMF digit");
             assert_eq!(key.as_char(), c.to_ascii_uppercase());
         }
         assert_eq!(DtmfDigit::parse('x'), None);

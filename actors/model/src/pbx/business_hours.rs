@@ -234,7 +234,7 @@ mod tests {
             assert!(!times.is_open(TimeMs(base + 99)), "after {weeks} weeks");
             assert!(!times.is_open(TimeMs(base + 200)), "after {weeks} weeks");
         }
-        assert!(!times.is_open(TimeMs(100)), "what is past stays");
+        assert!(!times.is_open(TimeMs(100)), "earlier weeks are unaffected");
     }
 
     #[test]

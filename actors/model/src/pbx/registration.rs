@@ -306,7 +306,7 @@ mod tests {
         assert_eq!(register(&mut row, &wish(2, &[("sip:a@h", 0)]), TimeMs(10)), Ok(None));
         assert_eq!(row.bindings.len(), 1);
         assert_eq!(register(&mut row, &wish(3, &[]), TimeMs(200_000)), Ok(None));
-        assert!(row.bindings.is_empty(), "what has ended is not listed");
+        assert!(row.bindings.is_empty(), "expired bindings are dropped");
     }
 
     #[test]
@@ -322,15 +322,15 @@ mod tests {
         look.flow.local = registered.flow.local;
         look.contacts[0].is_check = true;
         assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
-        assert_eq!(row.bindings.len(), 1, "the phone says that it only looks");
+        assert_eq!(row.bindings.len(), 1, "an explicit probe changes nothing");
         look.contacts[0].is_check = false;
         assert_eq!(register(&mut row, &look, TimeMs(1)), Ok(None));
-        assert!(row.bindings.is_empty(), "it leaves where it registered");
+        assert!(row.bindings.is_empty(), "unregistered at the original server");
         assert_eq!(register(&mut row, &registered, TimeMs(2)), Ok(None));
         let mut moved = wish(2, &[("sip:a@h", 0)]);
         moved.flow.local = ([127, 0, 0, 2], 5060).into();
         assert_eq!(register(&mut row, &moved, TimeMs(3)), Ok(None));
-        assert!(row.bindings.is_empty(), "it goes on with its registration");
+        assert!(row.bindings.is_empty(), "unregistered with the original Call-ID");
     }
 
     #[test]
@@ -395,19 +395,19 @@ mod tests {
             assert!(has(&row, &soft) && has(&row, &desk), "start {start}");
         }
         assert_eq!(row.bindings.len(), limits::BINDINGS_PER_EXTENSION);
-        assert_eq!(told, 1, "one event for the whole row of starts");
+        assert_eq!(told, 1, "one event for all restarts");
     }
 
     #[test]
     fn contact_that_does_not_answer_leaves_first() {
         let mut row = empty();
         for host in 1..=10 {
-            register(&mut row, &from(host, 5060), TimeMs(u64::from(host))).expect("there is room");
+            register(&mut row, &from(host, 5060), TimeMs(u64::from(host))).expect("below the limit");
         }
         row.bindings[6].is_silent = true;
-        register(&mut row, &from(11, 5060), TimeMs(20)).expect("taken");
-        assert!(!has(&row, &from(7, 5060)), "the silent one");
-        register(&mut row, &from(12, 5060), TimeMs(21)).expect("taken");
+        register(&mut row, &from(11, 5060), TimeMs(20)).expect("accepted");
+        assert!(!has(&row, &from(7, 5060)), "the unresponsive binding is evicted first");
+        register(&mut row, &from(12, 5060), TimeMs(21)).expect("accepted");
         assert!(!has(&row, &from(1, 5060)), "then the oldest");
     }
 }

@@ -379,7 +379,7 @@ mod tests {
         row.spend(at(1), 1, 30);
         row.spend(at(2), 1, 30);
         row.refund(at(1), 1, 30);
-        assert_eq!((row.day.minutes, row.day.cost), (1, 30), "day 2 keeps its own");
+        assert_eq!((row.day.minutes, row.day.cost), (1, 30), "day 2 is unaffected");
         assert_eq!(row.month.minutes, 1);
     }
 

@@ -240,7 +240,7 @@ mod tests {
             ["+33123456789", "+39061234567", "+34912345678", "+31201234567", "+32212345678", "+45321234567"];
         assert_eq!(found(&countries[..4]), []);
         assert_eq!(found(&countries), [UsageAnomaly::NewCountries]);
-        let calls = usize::try_from(limits::UNUSUAL_CALLS).expect("small");
+        let calls = usize::try_from(limits::UNUSUAL_CALLS).expect("fits usize");
         assert_eq!(found(&vec!["at home"; calls - 1]), []);
         assert_eq!(found(&vec!["at home"; calls + 1]), [UsageAnomaly::ManyCalls]);
     }
@@ -258,7 +258,7 @@ mod tests {
         assert!(!is_abroad("+12125550100", "1"));
         assert!(is_abroad("+12125550100", "49"));
         assert!(!is_abroad("+4930555003", "49"));
-        assert!(!is_abroad("+4930555003", ""), "no country is known");
+        assert!(!is_abroad("+4930555003", ""), "no home country");
     }
 
     #[test]

@@ -249,7 +249,7 @@ mod tests {
         let abroad = abroad.map(|(beginning, hours)| (beginning.to_owned(), HoursName::from(hours)));
         campaign.abroad = abroad.into();
         for (number, wanted) in [("+4930123456", "office"), ("+12125550100", "east"), ("+16045550100", "west")] {
-            let number: E164 = number.parse().expect("a number");
+            let number: E164 = number.parse().expect("valid number");
             assert_eq!(campaign.hours_of(number).as_str(), wanted);
         }
     }
@@ -259,7 +259,7 @@ mod tests {
         let mut campaign = CampaignSpec::default();
         let (amy, bob) = (AgentId::from("amy"), AgentId::from("bob"));
         let agent = AgentSpec { queues: BTreeSet::from(["service".into()]), ..AgentSpec::default() };
-        assert!(campaign.admits_agent(&amy, &agent), "no rule says who may call");
+        assert!(campaign.admits_agent(&amy, &agent), "unrestricted by default");
         campaign.queue = Some("sales".into());
         assert!(!campaign.admits_agent(&amy, &agent));
         campaign.agents.insert(amy.clone());

@@ -181,10 +181,10 @@ mod tests {
             assert_eq!(there(name, here).as_deref(), Some("7"));
         }
         for (name, id) in [("all", "of-acme:7"), ("of-sales", "of-acme:7"), ("of-acme", "7")] {
-            assert_eq!(there(name, id), None, "{name} may have another {id}");
+            assert_eq!(there(name, id), None, "{id} may be a different customer in {name}");
         }
         let id = there("all", "all:7");
-        assert_eq!(id.as_deref(), Some("all:7"), "a colon alone says nothing");
+        assert_eq!(id.as_deref(), Some("all:7"), "only a scoped CRM's name is a prefix");
     }
 
     #[test]

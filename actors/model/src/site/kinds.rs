@@ -64,6 +64,6 @@ mod tests {
         let names: Vec<&str> = site.kinds().into_keys().map(KindName::as_str).collect();
         assert_eq!(names, ["lead", "product", "purchase", "station"]);
         let product = site.kind(&"product".into());
-        assert_eq!(product.expect("it is there").title, "Ware");
+        assert_eq!(product.expect("the kind exists").title, "Ware");
     }
 }

@@ -174,7 +174,7 @@ mod tests {
         assert_eq!(names, ["recency", "frequency", "money"]);
         for value in site.computed_values() {
             let formula = &value.formula;
-            assert!(!formula.text().is_empty(), "{} can be read", value.name);
+            assert!(!formula.text().is_empty(), "{} must parse", value.name);
             assert_eq!(formula.check(&BaseSchema(&site)), [], "{}", value.name);
             let form = formula.result_type(&BaseSchema(&site)).and_then(|is| ValueForm::from_type(&is));
             assert_eq!(form, Some(value.form), "{}", value.name);

@@ -687,7 +687,7 @@ mod tests {
         let (first, second) = facts.split_at(777);
         let mut sum = tally(first);
         sum.add(&tally(second));
-        assert_eq!(sum, tally(&facts), "a sum of tallies is the tally of all");
+        assert_eq!(sum, tally(&facts), "tallies are additive");
         let p90 = sum.wait_p90_ms().unwrap_or(0);
         let exact = 900 * 37;
         assert!(p90 >= exact && p90 <= exact * 12 / 10, "{p90} for {exact}");

@@ -266,7 +266,7 @@ mod tests {
             assert_eq!((order[0], order[3]), (&"first", &"last"));
             led += u32::from(*order[1] == "a");
         }
-        assert!((2_850..3_150).contains(&led), "a led {led} of 4000");
+        assert!((2_850..3_150).contains(&led), "`a` came first in {led} of 4000 draws");
     }
 
     #[test]
@@ -293,7 +293,7 @@ mod tests {
         for pair in begun.windows(6) {
             assert!(pair[5].since(pair[0]) >= 1_000, "{pair:?}");
         }
-        assert_eq!(begun.len(), 50, "and no fewer");
+        assert_eq!(begun.len(), 50, "the limit is fully used");
         assert!(row.begun.len() <= 5);
     }
 

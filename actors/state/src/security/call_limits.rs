@@ -68,7 +68,7 @@ impl State {
             }
         }
         if found != self.outward {
-            broken.push(String::from("calls over trunks differ from the legs"));
+            broken.push(String::from("the trunk call index differs from the legs"));
         }
     }
 

@@ -175,7 +175,7 @@ impl State {
             let call = self.call_billed(bill).and_then(|id| self.calls.get(&id));
             let leg = call.and_then(|call| call.leg(bill.leg));
             if !leg.is_some_and(LegRow::is_live) {
-                broken.push(format!("{} is paid for and not live", bill.leg));
+                broken.push(format!("{} has a bill but is not live", bill.leg));
             }
             for key in bill.payer_keys() {
                 *calls.entry(key).or_default() += 1;

@@ -79,7 +79,7 @@ impl State {
             let entries = calls.filter_map(|(_, id)| self.calls.get(id)?.visit.as_ref());
             let rescued: u64 = entries.map(|entry| u64::from(entry.is_rescue)).sum();
             (row.tally.entered + rescued != row.tally.departures() + waiting)
-                .then(|| format!("queue {queue}: callers entered and left differ"))
+                .then(|| format!("queue {queue}: arrivals differ from departures plus waiting callers"))
         });
         queues.collect()
     }

@@ -16,7 +16,7 @@ use super::{Bench, answer, site};
 
 fn press(bench: &Bench, (call, leg): (CallId, LegId), keys: &str) {
     for key in keys.chars() {
-        let key = DtmfDigit::parse(key).expect("a key");
+        let key = DtmfDigit::parse(key).expect("valid DTMF digit");
         bench.event(call, leg, LegEvent::Key(key));
     }
 }
@@ -43,7 +43,7 @@ async fn keys_go_to_the_other_party_unless_they_are_a_code() {
     assert!((CODE_AWAITED..CODE_AWAITED * 2).contains(&waited));
     // The feature code is still recognised.
     press(&bench, place, "2");
-    bench.expect(&[&format!("keys {c} 2 Exchange")]).await;
+    bench.expect(&[&format!("keys {c} 2 Pbx")]).await;
 }
 
 /// Commits an API action and wakes the actor.
@@ -74,7 +74,7 @@ async fn nobody_hears_the_rest_of_secret_digits() {
     for key in ["7", "8"] {
         sleep(SECRET_REST / 2).await;
         press(&bench, place, key);
-        bench.expect(&[&format!("keys {c} {key} Exchange")]).await;
+        bench.expect(&[&format!("keys {c} {key} Pbx")]).await;
     }
     let pressed_at = Instant::now();
     let talk = [format!("hear {c} bridge"), format!("hear {f} bridge")];

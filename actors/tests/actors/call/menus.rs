@@ -37,7 +37,7 @@ pub fn flow() -> Site {
     let steps = vec![FlowStep::Ask(ask), FlowStep::Go(IvrTarget::To(menu))];
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let device = Target::Extension(Extension::from("1090"));
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("valid DTMF digit");
     let menu = MenuSpec { prompt: prompt(MENU), keys: [(key, IvrTarget::To(device))].into(), ..MenuSpec::default() };
     site.menus.insert("main".into(), menu);
     let number = NumberSpec {
@@ -53,7 +53,7 @@ pub fn flow() -> Site {
 }
 
 fn pressed(key: char) -> LegEvent {
-    LegEvent::Key(DtmfDigit::parse(key).expect("a key"))
+    LegEvent::Key(DtmfDigit::parse(key).expect("valid DTMF digit"))
 }
 
 fn chosen(bench: &Bench, call: CallId) -> Vec<String> {
@@ -79,7 +79,7 @@ async fn soon(is_so: impl Fn() -> bool) {
         }
     };
     let waited = tokio::time::timeout(Duration::from_secs(1), waiting).await;
-    assert!(waited.is_ok(), "it is not so within a second");
+    assert!(waited.is_ok(), "condition not met within a second");
 }
 
 #[tokio::test(start_paused = true)]
@@ -147,7 +147,7 @@ async fn secret_digits_are_checked_and_never_committed() {
     let order = site.flows.get_mut(&FlowName::from("order"));
     let step = order.and_then(|order| order.steps.first_mut());
     let Some(FlowStep::Ask(ask)) = step else {
-        panic!("it asks for digits");
+        panic!("the first step collects digits");
     };
     ask.digits = DigitRule::Checked(SecureDtmfCheck {
         least: 4,
@@ -173,7 +173,7 @@ async fn secret_digits_are_checked_and_never_committed() {
     assert_eq!(asked(&bench, call), (3, String::new()));
     assert!(chosen(&bench, call).is_empty());
     let copy = bench.exchange.copy.lock();
-    let copy = copy.expect("no test panics while it holds this");
+    let copy = copy.expect("lock not poisoned");
     for table in Table::ALL {
         for (_, row) in copy.0.rows.scan(table, &[], None, 1_000) {
             let has_pin = row.windows(PIN.len()).any(|part| part == PIN.as_bytes());

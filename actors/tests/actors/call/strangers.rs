@@ -14,8 +14,8 @@ async fn agent_is_rung_as_soon_as_a_stranger_is_heard() {
     let somebody = Caller { extension: None, ..Caller::from_extension(Extension::from("somebody")) };
     let (call, caller) = bench.arrive_from(somebody, "4008");
     let legs = || bench.exchange.state().read().calls[&call].legs.len();
-    assert_eq!(legs(), 1, "nobody is rung for a silent stranger");
-    let permit = bench.limiter.try_acquire().expect("there is room");
+    assert_eq!(legs(), 1, "a silent guest is not offered");
+    let permit = bench.limiter.try_acquire().expect("a free permit");
     bench.call_registry.admit(call, caller, permit).await;
     bench.event(call, caller, answer());
     // The fake legs report media from every far end.

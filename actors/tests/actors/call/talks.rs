@@ -35,7 +35,7 @@ async fn caller_of_a_dead_phone_is_not_hung_up() {
 async fn caller_hears_the_survey_when_the_agent_hangs_up() {
     let mut site = flow();
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").survey = Some("order".into());
+    support.expect("configured queue").survey = Some("order".into());
     let mut bench = Bench::with(site).await;
     let (call, caller, far) = talk(&mut bench).await;
     bench.event(call, far, ended(Cause::NORMAL));
@@ -44,5 +44,5 @@ async fn caller_hears_the_survey_when_the_agent_hangs_up() {
     bench.event(call, caller, ended(Cause::NORMAL));
     bench.over(call).await;
     let survey = bench.exchange.records().remove(0).survey;
-    assert_eq!(survey.expect("the caller was asked").agent.as_str(), "eve");
+    assert_eq!(survey.expect("the survey was offered").agent.as_str(), "eve");
 }

@@ -15,7 +15,7 @@ use strowger_model::time::TimeMs;
 use tokio::sync::mpsc;
 
 /// Prefix of requests that report a committed leg end.
-pub const KNOWN: &str = "end is known";
+pub const KNOWN: &str = "end committed";
 
 /// The wall clock of the node.
 pub const NOW: TimeMs = TimeMs(1_000_000);
@@ -39,7 +39,7 @@ pub struct Told(pub mpsc::UnboundedSender<String>);
 
 impl Told {
     fn say(&self, text: String) {
-        self.0.send(text).expect("the test listens to its end");
+        self.0.send(text).expect("the receiver outlives the legs");
     }
 }
 

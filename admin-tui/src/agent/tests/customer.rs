@@ -73,7 +73,7 @@ fn card_says_what_to_offer_and_to_ask() {
     ] {
         assert!(screen.contains(text), "{text}:\n{screen}");
     }
-    assert!(!screen.contains("Visits"), "it tells nothing:\n{screen}");
+    assert!(!screen.contains("Visits"), "zero values are hidden:\n{screen}");
     let small = station.screen(60, 12).join("\n");
     assert!(small.contains("Say sorry first"), "{small}");
     let taken = Action::Offer { call: "call_1".to_owned(), result: "taken".to_owned() };
@@ -117,7 +117,7 @@ fn whole_card_at_80x24() {
 #[test]
 fn case_is_saved_as_typed_and_ends_with_the_outcome() {
     let mut station = Station::at(known(in_call("talking")));
-    assert!(station.keys("k1It leaks").is_empty(), "letters are text");
+    assert!(station.keys("k1It leaks").is_empty(), "keys are text input");
     station.now += 1_000;
     let saved = draft(Some(complaint("It leaks")), None);
     assert_eq!(station.commands(Msg::Tick), [saved]);
@@ -176,7 +176,7 @@ fn case_that_is_left_out_is_not_opened_with_the_outcome() {
     let mut station = Station::at(known(wrap_up()));
     assert!(station.keys("k1I").is_empty());
     let back = || Msg::Key(KeyEvent::new(KeyCode::Backspace, KeyModifiers::NONE));
-    assert!(station.commands(back()).is_empty(), "a letter less");
+    assert!(station.commands(back()).is_empty(), "one character is deleted");
     assert_eq!(station.commands(back()), [draft(None, None)]);
     let end = ended("order", None);
     assert_eq!(station.keys("1"), [draft(None, None), end]);
@@ -187,7 +187,7 @@ fn draft_of_another_screen_is_taken_over() {
     let mut desk = known(wrap_up());
     desk["draft"] = json!({"call": "call_1", "case": {"kind": "complaint", "subject": "It le"}});
     let mut station = Station::at(desk);
-    assert_eq!(station.keys("kaks\n").len(), 1, "the key goes on with it");
+    assert_eq!(station.keys("kaks\n").len(), 1, "the shortcut resumes the draft");
     let end = ended("order", Some(complaint("It leaks")));
     assert_eq!(station.keys("1"), [end]);
 }
@@ -242,7 +242,7 @@ fn with_lead() -> Value {
 #[test]
 fn lead_is_saved_with_two_keys_and_can_be_gone_on_with() {
     let mut station = Station::at(with_lead());
-    assert!(station.keys("i").is_empty(), "it asks how serious");
+    assert!(station.keys("i").is_empty(), "prompts for the interest level");
     assert_eq!(station.keys("3"), [lead(Some("hot"), None, None)]);
     assert!(station.keys("dryer").is_empty());
     let enter = Msg::Key(KeyEvent::new(KeyCode::Enter, KeyModifiers::NONE));
@@ -253,7 +253,7 @@ fn lead_is_saved_with_two_keys_and_can_be_gone_on_with() {
     let found = vec![product("D7", "Dryer 7"), product("D9", "Dryer 9")];
     let answered = |call: &str, found| Msg::Products(call.to_owned(), "dryer".to_owned(), Ok(found));
     let of_other = answered("call_0", vec![product("D7", "Dryer 7")]);
-    assert!(station.commands(of_other).is_empty(), "of the caller before");
+    assert!(station.commands(of_other).is_empty(), "results for the previous call are ignored");
     station.commands(answered("call_1", found));
     assert_eq!(station.keys("2"), [lead(None, Some("D9"), None)]);
     let note = lead(None, None, Some("in May"));
@@ -262,7 +262,7 @@ fn lead_is_saved_with_two_keys_and_can_be_gone_on_with() {
     if let Action::Lead { next, .. } = &mut on {
         *next = Some("30".to_owned());
     }
-    assert_eq!(station.keys("30\n"), [on], "in so many days");
+    assert_eq!(station.keys("30\n"), [on], "follow-up in days");
 }
 
 #[test]
@@ -276,7 +276,7 @@ fn lead_on_the_list_is_called_by_its_digit() {
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24).join("\n");
     assert!(screen.contains("Bob   wants a dryer"), "{screen}");
-    assert!(station.keys("k").is_empty(), "it asks for whom");
+    assert!(station.keys("k").is_empty(), "prompts for the lead");
     let lead = "lead_2".to_owned();
     assert_eq!(station.keys("2"), [Action::LeadCall { lead }]);
 }
@@ -309,7 +309,7 @@ fn note_on_a_lead_is_not_lost_with_its_node_or_the_next_call() {
     let silent = Failure::NoNode { tried: String::new() };
     station.commands(Msg::Given(note.to_vec(), Err(silent)));
     station.now += 3_000;
-    assert_eq!(station.commands(Msg::Tick), note, "once more");
+    assert_eq!(station.commands(Msg::Tick), note, "retried");
 
     station.keys("\u{1b}i\nin May");
     let mut next = ringing();
@@ -328,7 +328,7 @@ fn customer_of_a_campaign_is_called_again_at_a_time() {
     let tomorrow = draft(None, Some(at("2026-12-25 09:00")));
     assert_eq!(station.keys("l3"), [tomorrow]);
     let call = "call_1".to_owned();
-    assert!(station.keys("s").is_empty(), "it asks first");
+    assert!(station.keys("s").is_empty(), "asks for confirmation");
     assert_eq!(station.keys("1"), [Action::OptOut { call }]);
 }
 
@@ -343,7 +343,7 @@ fn own_cases_stand_with_the_most_urgent_first() {
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24);
     let first = screen.iter().find(|line| line.contains("▸1"));
-    let first = first.expect("one is at hand");
+    let first = first.expect("a case is selected");
     assert!(first.contains("! overdue   Complaint: It leaks"), "{first}");
     let call = |case: &str| Action::CaseCall { case: case.to_owned() };
     assert_eq!(station.keys("b"), [call("case_1")]);
@@ -404,7 +404,7 @@ fn text_that_goes_on_after_a_talk_calls_nobody() {
         station.now += 100;
     }
     station.now += 400;
-    assert_eq!(station.keys("g").len(), 1, "pressed once more");
+    assert_eq!(station.keys("g").len(), 1, "confirmed by a second press");
 }
 
 #[test]

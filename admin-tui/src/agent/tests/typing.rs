@@ -43,7 +43,7 @@ fn letters_behind_one_that_is_no_key_press_none_either() {
         assert!(station.keys(text).is_empty(), "{text}");
     }
     let mut station = Station::at(dials());
-    assert_eq!(station.keys("x").len(), 1, "alone it is a key");
+    assert_eq!(station.keys("x").len(), 1, "on its own it is a shortcut");
 }
 
 #[test]
@@ -62,11 +62,11 @@ fn wanted_key_counts_soon_after_a_slip() {
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("z").is_empty());
     station.now += 1_000;
-    assert_eq!(station.keys("x").len(), 1, "after a second it is no text");
+    assert_eq!(station.keys("x").len(), 1, "a shortcut again after one second");
 
     let mut station = Station::at(in_call("talking"));
     assert!(station.keys("znbox").is_empty());
-    assert_eq!(station.app.note.text, "box", "the note begins at once");
+    assert_eq!(station.app.note.text, "box", "the note opens immediately");
 }
 
 #[test]
@@ -81,13 +81,13 @@ fn text_keeps_its_place_when_the_call_is_over() {
     assert!(station.keys("nbox").is_empty());
     station.read("127.0.0.1", at_rest("ready"));
     assert!(station.keys(" 1").is_empty());
-    assert_eq!(station.app.note.text, "box 1", "the note goes on");
+    assert_eq!(station.app.note.text, "box 1", "the note continues");
 
     let mut station = Station::at(talk);
     assert!(station.keys("k1It le").is_empty());
     station.read("127.0.0.1", at_rest("ready"));
     station.now += 5_000;
-    assert!(station.keys("aks, so").is_empty(), "however slowly");
+    assert!(station.keys("aks, so").is_empty(), "ignored at any typing speed");
     assert!(station.screen(80, 24).join("\n").contains("Enter to continue"));
     station.keys("\n");
     assert_eq!(station.app.mode, Mode::Keys);
@@ -152,7 +152,7 @@ fn click_ends_the_note_and_answers() {
     station.read("127.0.0.1", next_call("offered"));
     let lines = station.screen(80, 24);
     let row = lines.iter().position(|line| line.contains("ANSWER"));
-    let row = u16::try_from(row.expect("the key is there")).expect("a small screen");
+    let row = u16::try_from(row.expect("the shortcut is shown")).expect("a small screen");
     let call = "call_2".to_owned();
     let wanted = [note("call_1", "tea"), Action::Answer { call }];
     assert_eq!(station.commands(Msg::Click(5, row)), wanted);
@@ -180,7 +180,7 @@ fn agent_is_told_for_some_seconds_why_nobody_answers() {
     assert_eq!(last(&mut station), " Workshop: busy");
     station.now += 9_000;
     station.read("127.0.0.1", over);
-    assert!(last(&mut station).contains("23 calls"), "once is enough");
+    assert!(last(&mut station).contains("23 calls"), "shown only once");
 }
 
 #[test]
@@ -188,13 +188,13 @@ fn keys_are_bold_and_their_words_are_not() {
     let mut station = Station::at(in_call("talking"));
     let lines = station.screen(80, 24);
     let row = lines.iter().position(|line| line.contains(" h hold"));
-    let row = u16::try_from(row.expect("the key is there")).expect("a small screen");
+    let row = u16::try_from(row.expect("the shortcut is shown")).expect("a small screen");
     let mut terminal = Terminal::new(TestBackend::new(80, 24)).expect("a test screen");
     let (app, now) = (&station.app, station.now);
     let draws = |frame: &mut ratatui::Frame<'_>| {
         draw::draw(frame, app, AgentTheme { has_color: false }, now);
     };
-    terminal.draw(draws).expect("drawing into memory");
+    terminal.draw(draws).expect("draw succeeds");
     let buffer = terminal.backend().buffer();
     let is_bold = |x: u16| buffer[(x, row)].modifier.contains(Modifier::BOLD);
     assert_eq!([1, 3].map(is_bold), [true, false]);

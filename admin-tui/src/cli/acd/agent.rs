@@ -205,13 +205,13 @@ mod tests {
             json!({"id": "a5", "name": "Eva", "extension": null}),
         ];
         for (wanted, id) in [("刘洋", Some("a1")), ("a1", None), ("Eva", None), ("Bob", None), ("刘", None)] {
-            let found = named(&agents, wanted, NameMatchMode::Name).expect("no doubt");
+            let found = named(&agents, wanted, NameMatchMode::Name).expect("unambiguous");
             assert_eq!(found.as_deref(), id, "{wanted}");
         }
-        let found = named(&agents, "刘", NameMatchMode::Beginning).expect("no doubt");
+        let found = named(&agents, "刘", NameMatchMode::Beginning).expect("unambiguous");
         assert_eq!(found.as_deref(), Some("a1"));
         let Err(Failure::Usage { next, .. }) = named(&agents, "Anna", NameMatchMode::Name) else {
-            panic!("two have this name");
+            panic!("the name is ambiguous");
         };
         assert!(next.ends_with("Anna (a2), anna (a3)"), "{next}");
     }

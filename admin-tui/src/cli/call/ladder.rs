@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn messages_and_decisions_stand_below_each_other() {
-        let zone = TimeZone::get("Asia/Shanghai").expect("a zone");
+        let zone = TimeZone::get("Asia/Shanghai").expect("valid time zone");
         let text = drawn(&steps(), &zone, false);
         let lines: Vec<&str> = text.lines().skip(1).collect();
         assert!(lines[0].starts_with("09:38:35.123  192.0.2.20:5060  -->"), "{text}");
@@ -257,8 +257,8 @@ mod tests {
         let length = u32::from_le_bytes([head[32], head[33], head[34], head[35]]);
         assert_eq!(usize::try_from(length), Ok(packet.len()));
         let (ip, datagram) = packet.split_at(20);
-        assert_eq!(checksum(&[ip]), 0, "the sum over a header with its sum is 0");
-        let length = u16::try_from(datagram.len()).expect("short").to_be_bytes();
+        assert_eq!(checksum(&[ip]), 0, "a valid IP header checksums to 0");
+        let length = u16::try_from(datagram.len()).expect("length fits in u16").to_be_bytes();
         let pseudo = [&ip[12..20], &[0, 17], &length[..]].concat();
         assert_eq!(checksum(&[&pseudo, datagram]), 0);
         assert!(datagram[8..].starts_with(b"INVITE"));

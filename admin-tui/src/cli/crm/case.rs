@@ -470,11 +470,11 @@ mod tests {
     fn changes_are_parts_of_a_case_or_fields_of_its_kind() {
         let changes = ["due=3 days", "product=WM-7", "serial=", "call_back="];
         let changes = changes.map(str::to_owned);
-        let wish = edited(CaseRequest::default(), &changes).expect("they are changes");
+        let wish = edited(CaseRequest::default(), &changes).expect("valid changes");
         assert_eq!(wish.due.as_deref(), Some("3 days"));
         assert_eq!(wish.call_back.as_deref(), Some(""));
         assert_eq!(wish.fields["product"].as_deref(), Some("WM-7"));
-        assert_eq!(wish.fields["serial"], None, "it is taken away");
+        assert_eq!(wish.fields["serial"], None, "an empty value removes the field");
         assert!(edited(CaseRequest::default(), &["due".to_owned()]).is_err());
     }
 }

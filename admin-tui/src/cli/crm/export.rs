@@ -168,7 +168,7 @@ mod tests {
         }
         assert!(headings.contains(&"Telefon") && headings.contains(&"Schulden"));
         let debt = layout.columns.iter().find(|column| column.field == "debt");
-        assert_eq!(debt.expect("it is there").kind, Form::Decimal);
+        assert_eq!(debt.expect("debt column").kind, Form::Decimal);
     }
 
     #[test]

@@ -53,7 +53,7 @@ mod tests {
             let (_, _, text) = page(&source[2..8]).expect(source);
             assert!(!text.is_empty() && !text.contains("]("), "{text}");
         }
-        let (code, title, text) = page("sw605").expect("a page");
+        let (code, title, text) = page("sw605").expect("page exists");
         assert_eq!((code.as_str(), title), ("SW0605", "No quorum"));
         assert!(text.contains("emergency calls (docs/operators/emergency-calls.md)"));
         assert_eq!(page("ring_s"), None);

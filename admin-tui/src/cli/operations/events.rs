@@ -123,9 +123,9 @@ mod tests {
     fn an_event_is_one_line_in_each_form() {
         let value = serde_json::json!({"cursor": "9.1", "at": "2026-11-22T01:00:00.250Z",
             "type": "agent.state", "entity": "a1", "state": "ready", "note": "x\ny"});
-        let event: Event = serde_json::from_value(value.clone()).expect("an event");
+        let event: Event = serde_json::from_value(value.clone()).expect("valid event");
         let line = |output, zone| {
-            let zone = TimeZone::get(zone).expect("a zone");
+            let zone = TimeZone::get(zone).expect("valid time zone");
             line(output, &zone, &event, &value)
         };
         let rest = "  agent.state           a1  note=x\\u{a}y state=ready\n";

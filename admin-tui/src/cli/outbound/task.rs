@@ -415,7 +415,7 @@ mod tests {
             consent: "box 3".to_owned(),
             ..Task::default()
         };
-        assert_eq!(calls(&task).len(), 1, "nobody has called yet");
+        assert_eq!(calls(&task).len(), 1, "a task without attempts has one row");
         let attempt = |call: &str| strowger_api::TaskAttempt { call: call.into(), ..Default::default() };
         task.attempts = vec![attempt("call_1"), attempt("call_2")];
         let rows = calls(&task);

@@ -189,12 +189,12 @@ mod tests {
 
     #[test]
     fn a_new_token_replaces_the_old_one_in_its_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("admin.token");
         std::fs::write(&file, "a longer old token\n\n").expect("written");
         for _ in 0..2 {
             replace(&file, "new").expect("replaced");
-            assert_eq!(std::fs::read_to_string(&file).expect("there"), "new\n");
+            assert_eq!(std::fs::read_to_string(&file).expect("readable"), "new\n");
         }
         assert!(replace(&folder.path().join("missing"), "new").is_err());
     }

@@ -228,7 +228,7 @@ mod tests {
             assert!(own.len() > 5, "{section}");
             assert!(own.iter().all(|key| key.section == section), "{section}");
         }
-        assert_eq!(meant(&keys, "ring_s").len(), 3, "of queues, ring groups and campaigns");
+        assert_eq!(meant(&keys, "ring_s").len(), 3, "queue, ring group and campaign");
         assert_eq!(meant(&keys, "queue.ring_s").len(), 1);
     }
 
@@ -236,7 +236,7 @@ mod tests {
     fn an_unknown_key_suggests_others() {
         let failure = unknown("queue.rings", &keys());
         assert_eq!(failure.exit(), Exit::NotFound);
-        let next = failure.problem().next.expect("advice");
+        let next = failure.problem().next.expect("a hint");
         assert!(next.contains("queue.ring_s"), "{next}");
     }
 }

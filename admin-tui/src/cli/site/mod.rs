@@ -491,7 +491,7 @@ mod tests {
             let mut answers = [left("62 of 90"), left("30 of 90"), last].into_iter();
             let mut told = Vec::new();
             let answer =
-                until_spoken(|| answers.next().expect("it is not sent once more"), |left| told.push(left.to_owned()));
+                until_spoken(|| answers.next().expect("no further retry"), |left| told.push(left.to_owned()));
             assert_eq!(answer.is_ok(), is_applied);
             assert_eq!(told, ["62 of 90", "30 of 90"]);
         }
@@ -503,7 +503,7 @@ mod tests {
 
     #[test]
     fn files_travel_along_under_the_path_written() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let site = folder.path().join("site.toml");
         std::fs::write(&site, SITE).expect("written");
         for name in ["hello.wav", "hold.wav", "users.csv"] {
@@ -519,7 +519,7 @@ mod tests {
 
     #[test]
     fn a_missing_file_is_named_with_the_line_that_names_it() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let site = folder.path().join("site.toml");
         std::fs::write(&site, SITE).expect("written");
         std::fs::write(folder.path().join("users.csv"), "").expect("written");
@@ -531,13 +531,13 @@ mod tests {
                 assert!(what.starts_with("cannot read hold.wav"), "{what}");
                 assert!(place.ends_with("site.toml:10"), "{place}");
             }
-            other => panic!("not refused: {other:?}"),
+            other => panic!("expected an error: {other:?}"),
         }
     }
 
     #[test]
     fn a_song_is_uploaded_and_an_oversized_file_is_reported() {
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let site = folder.path().join("site.toml");
         std::fs::write(&site, SITE).expect("written");
         let song = File::create(folder.path().join("hold.wav")).expect("created");
@@ -558,7 +558,7 @@ mod tests {
                 assert_eq!(failure.exit(), Exit::InvalidFile);
                 assert_eq!(failure.problem().place.as_deref(), Some("site.toml:2"));
             }
-            other => panic!("not refused: {other:?}"),
+            other => panic!("expected an error: {other:?}"),
         }
     }
 }

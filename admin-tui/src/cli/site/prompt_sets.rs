@@ -60,9 +60,9 @@ mod tests {
     fn files_of_a_language_are_found_and_come_back() {
         let site = "[tenant]\nname = \"t\"\n[[language]]\nname = \"fr\"\nwords = \"french\"\n";
         assert_eq!(prompt_dirs(site), [("french".to_owned(), 5)]);
-        let beside = tempfile::tempdir().expect("a temporary folder");
+        let beside = tempfile::tempdir().expect("temp dir");
         let folder = beside.path().join("french");
-        std::fs::create_dir(&folder).expect("a temporary folder");
+        std::fs::create_dir(&folder).expect("directory created");
         for name in ["rules", "un.wav", "un.gsm", "dix.gsm", "notes.txt"] {
             std::fs::write(folder.join(name), name).expect("written");
         }

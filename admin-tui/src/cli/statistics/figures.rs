@@ -410,7 +410,7 @@ mod tests {
 
     #[test]
     fn times_are_those_that_people_mean() {
-        let now: jiff::Timestamp = "2026-11-22T09:00:00Z".parse().expect("a time");
+        let now: jiff::Timestamp = "2026-11-22T09:00:00Z".parse().expect("valid timestamp");
         for (line, wanted) in [
             ("", None),
             ("--queue main", None),
@@ -443,7 +443,7 @@ mod tests {
             assert!(text.contains(wanted), "{wanted}: {text}");
         }
         assert!(!in_words(&one, false).contains("service level"));
-        assert!(!text.contains("signed in"), "a queue has no time of agents");
+        assert!(!text.contains("signed in"), "a queue has no agent time metrics");
         assert!(in_words(&one, false).contains("occupancy"));
     }
 

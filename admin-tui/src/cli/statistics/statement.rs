@@ -236,7 +236,7 @@ mod tests {
             "total": "9.60", "total_per_contact": "0.80", "rounding": "Sums are exact.",
             "changes": [{"title": "order", "sent": "2", "now": "3"}],
         });
-        serde_json::from_value(statement).expect("a statement")
+        serde_json::from_value(statement).expect("valid statement")
     }
 
     #[test]

@@ -15,7 +15,7 @@ impl Desk {
     /// Reports success for the single action in `effects`, and returns its request.
     pub(super) fn done(&mut self, effects: Vec<Effect>) -> WriteRequest {
         let Ok([Effect::Do(deed)]) = <[Effect; 1]>::try_from(effects) else {
-            panic!("not one deed");
+            panic!("expected exactly one action");
         };
         let order = deed.order.clone();
         self.send(Msg::Outcome(deed, Ok(())));
@@ -133,7 +133,7 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
             Some(Action::AgentSignOut { .. } | Action::NodeDrain { .. } | Action::TrunkUse { on: false, .. })
         );
         if is_harmful {
-            assert!(effects.is_empty(), "{keys:?} is taken back without a yes");
+            assert!(effects.is_empty(), "{keys:?} was undone without confirmation");
             effects = desk.keys("y");
         }
         match back {
@@ -150,7 +150,7 @@ fn harmful_acts_need_a_yes() {
         assert!(desk.keys(keys).is_empty(), "{keys}");
         assert!(matches!(desk.app.mode, Mode::Confirm(_)), "{keys}");
         let other = "qjz4\n ";
-        assert!(desk.keys(other).is_empty(), "no other key answers");
+        assert!(desk.keys(other).is_empty(), "other keys do not confirm");
         assert!(desk.keys("n").is_empty());
         assert_eq!(desk.app.mode, Mode::Browse);
     }
@@ -302,7 +302,7 @@ fn row_that_moved_just_now_is_still_the_one_that_is_meant() {
     let over = "alarm cleared: 客户服务";
     assert!(screen.contains(over), "{screen}");
     desk.keys("\n");
-    assert!(desk.screen(SIZE).contains("Lisa Berg"), "its queue");
+    assert!(desk.screen(SIZE).contains("Lisa Berg"), "the alarm's queue opens");
     desk.keys("\u{1b}\u{1b}\n");
     assert!(desk.screen(SIZE).contains("node_3 is down"));
 }
@@ -382,10 +382,10 @@ fn link_to_a_recording_is_copied_and_stays_to_be_opened() {
     desk.app.has_browser = true;
     desk.send(made(&link));
     assert_eq!(desk.keys("\n"), [Effect::Browse(link.clone())]);
-    assert!(desk.screen(SIZE).contains(&link), "it may fail to open");
+    assert!(desk.screen(SIZE).contains(&link), "the browser may fail to open");
     desk.keys("q/");
     assert!(desk.send(made(&link)).contains(&copied));
-    assert_eq!(desk.app.mode, Mode::Filter, "the user types");
+    assert_eq!(desk.app.mode, Mode::Filter, "typing is not interrupted");
 }
 
 #[test]
@@ -412,7 +412,7 @@ fn callers_of_the_selected_queue_are_asked_for() {
     let digit = KeyEvent::new(KeyCode::Char('7'), KeyModifiers::NONE);
     let effects = desk.send(Msg::Key(digit));
     let wanted = "/v1/customers?name=7&loose=true&limit=50";
-    assert_eq!(path(&effects).as_deref(), Some(wanted), "it may be an id");
+    assert_eq!(path(&effects).as_deref(), Some(wanted), "a digit may be a customer ID");
 }
 
 #[test]
@@ -444,8 +444,8 @@ fn lists_are_sorted_and_turned_by_key() {
     };
     assert_eq!(first("3").as_deref(), Some("agent001"));
     assert_eq!(first("s").as_deref(), Some("evil\u{1b}[2J"), "by name");
-    assert_eq!(first("S").as_deref(), Some("agent011"), "the last name");
-    assert_eq!(first("sssssss").as_deref(), Some("agent001"), "as it came");
+    assert_eq!(first("S").as_deref(), Some("agent011"), "by name, descending");
+    assert_eq!(first("sssssss").as_deref(), Some("agent001"), "original order");
 }
 
 #[test]
@@ -460,7 +460,7 @@ fn keys_in_the_help_scroll_it_and_leave_the_list_alone() {
     for wanted in ["Every agent's state", "agent: sign in", "toggle read-only mode"] {
         assert!(seen.contains(wanted), "no {wanted}");
     }
-    assert!(!seen.contains("case: close"), "it belongs to another view");
+    assert!(!seen.contains("case: close"), "keys of other views are hidden");
     desk.keys("k");
     let screen = desk.screen((60, 12));
     assert!(screen.contains(" 1 below"), "{screen}");
@@ -535,9 +535,9 @@ fn stray_typing_changes_nothing() {
     assert_eq!(desk.app.mode, Mode::Browse);
     assert!(desk.screen(SIZE).contains("typing detected"));
     desk.now += Duration::from_secs(1);
-    assert!(desk.keys("okay").is_empty(), "a text that begins with a key");
+    assert!(desk.keys("okay").is_empty(), "text that starts with a bound key");
     desk.now += Duration::from_secs(1);
-    assert_eq!(desk.keys("y").len(), 1, "after a second it is no text");
+    assert_eq!(desk.keys("y").len(), 1, "keys work again after a second");
 }
 
 #[test]
@@ -571,7 +571,7 @@ fn agents_who_are_signed_out_come_last() {
     ]));
     desk.keys("3");
     let screen = desk.screen(SIZE);
-    let place = |name: &str| screen.find(name).expect("the agent is there");
+    let place = |name: &str| screen.find(name).expect("the agent is listed");
     assert!(place("Lisa Berg") < place("Ann Away"), "{screen}");
 }
 

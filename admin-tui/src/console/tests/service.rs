@@ -344,7 +344,7 @@ fn thing_that_is_not_known_yet_is_opened_first() {
         let (lines, _) = desk.app.detail_lines(desk.now).expect("a task is open");
         let mut lines = lines.iter().map(|line| line.target.as_ref());
         let place = lines.position(|one| one == Some(&target));
-        desk.keys(&"↓".repeat(place.expect("it has a line")));
+        desk.keys(&"↓".repeat(place.expect("a line for the target")));
         desk.keys(key);
         let open = desk.app.opened.last().map(|page| page.target.clone());
         assert_eq!(open, Some(target));
@@ -358,13 +358,13 @@ fn outcomes_of_today_lead_to_their_calls() {
     let below = json!([{ "outcome": "complaint/late", "calls": 2 }]);
     let figures = json!([{ "of": "queue", "name": "sales", "from_at": AT,
         "outcomes": [{ "outcome": "complaint", "calls": 3, "below": below }] }]);
-    let path = paths::outcomes(&queue).expect("a queue has some");
+    let path = paths::outcomes(&queue).expect("queues have outcomes");
     desk.answer(TopicResponse::Outcomes(PathResponse::new(&path, made(figures))));
     desk.app.open_page(queue);
     let (lines, _) = desk.app.detail_lines(desk.now).expect("a queue is open");
     let mut targets = lines.into_iter().filter_map(|line| line.target);
     let late = targets.find(|one| one.id.ends_with("\tcomplaint/late"));
-    desk.app.open_page(late.expect("it has a line"));
+    desk.app.open_page(late.expect("a line for the outcome"));
     let paths = paths_of(&desk.send(Msg::Tick));
     let wanted = "/v1/cdrs?last=200&counted=outcomes&queue=sales&from=2026-11-22T06%3A32%3A07.000Z\
                   &outcome=complaint%2Flate";
@@ -405,7 +405,7 @@ fn dry_run_goes_on_until_all_customers_were_looked_at() {
     for (next, told) in
         [(Some("c1"), "evaluating remaining customers"), (None, "4 of 40000 customers match, 2 would be called")]
     {
-        let path = desk.app.model.trial.next_path().expect("it goes on").to_owned();
+        let path = desk.app.model.trial.next_path().expect("another page").to_owned();
         let part = CampaignDryRun {
             customers: 20_000,
             found: 2,
@@ -441,7 +441,7 @@ fn lists_of_cases_follow_events_and_are_not_polled() {
 fn card_that_is_open_follows_only_its_own_customer() {
     let mut desk = Desk::new();
     desk.keys("/王伟\n↓↓\n");
-    let card = desk.app.model.card.clone().expect("it was answered");
+    let card = desk.app.model.card.clone().expect("loaded customer details");
     desk.answer(TopicResponse::Card(card));
     desk.now += 10 * limits::POLL_INTERVAL;
     let is_asked = |effects: &[Effect]| {

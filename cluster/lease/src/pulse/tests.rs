@@ -309,5 +309,5 @@ fn reported_node_never_acts_whatever_the_faults() {
             }
         }
     }
-    assert!(reported > 10, "only {reported} times was the node reported");
+    assert!(reported > 10, "the node was reported only {reported} times");
 }

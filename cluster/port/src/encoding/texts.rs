@@ -218,7 +218,7 @@ mod tests {
         assert_eq!(rewrite_strings(&[0x91; 1_000], change), None, "too deep");
         // A length prefix that exceeds the input.
         assert_eq!(rewrite_strings(&[0xdd, 255, 255, 255, 255], change), None);
-        let read: Whole = decode(&bytes).expect("it is one");
+        let read: Whole = decode(&bytes).expect("valid record");
         assert_eq!(read, whole("anna"));
     }
 }

@@ -106,7 +106,7 @@ impl Analytics {
 
     /// Deletes the file, and starts its backfill. Blocks.
     pub fn rebuild(&self) -> Result<(), CopyError> {
-        let result = self.sqlite.rebuild("an operator or a failed query asked for it");
+        let result = self.sqlite.rebuild("requested by an operator or after a failed query");
         self.wake.notify_one();
         result
     }

@@ -14,8 +14,8 @@ use crate::time::HOUR;
 const REAL: &str = "Dial plan, business hours, IVR menus and flows, queues, skills, priorities, overflow, callbacks, \
     transfers, wrap-up, campaign pacing and blending, chat routing, trunk channel limits, call failover and statistics.";
 const MODELLED: [&str; 6] = [
-    "Callers hear each IVR prompt to its end, take 0.5 s per digit and choose the shortest way to their queue. They are \
-     unknown to the CRM, and skip surveys.",
+    "Callers hear each IVR prompt to its end, take 0.5 s per digit and choose the shortest path to their \
+     queue. They are unknown to the CRM, and skip surveys.",
     "A lookup takes 0.2 s and a voice bot 30 s; both lead to the caller's queue. PINs are correct. TTS length is estimated from the \
      text. An announcement takes 3 s; voicemail takes 30 s and stores no message.",
     "Agents keep to their shifts, use the full wrap-up time, and do not hold. A transfer is blind, halfway through the talk time. Extensions always answer; \

@@ -144,7 +144,7 @@ mod tests {
         for column in &columns {
             assert!(object.get(&column.field).is_some(), "{column:?}");
         }
-        let last = columns.last().expect("there are some");
+        let last = columns.last().expect("at least one column");
         assert_eq!(last.title, "Outcome: complaint/late");
         assert_eq!(object[&last.field], 3);
     }

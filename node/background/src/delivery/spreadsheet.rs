@@ -276,30 +276,30 @@ mod tests {
 
     #[test]
     fn a_table_opens_in_excel_where_the_company_is() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let row = json!({"from_at": "2026-11-22T23:00:00.000Z", "name": "=cmd", "sl_permille": 793,
             "talk_ms": 61_999, "further": 1});
         for (zone, line) in [
             ("Europe/Berlin", "2026-11-23 00:00:00;'=cmd;79,3;61\r\n"),
             ("Asia/Shanghai", "2026-11-23 07:00:00,'=cmd,79.3,61\r\n"),
         ] {
-            let zone = TimeZone::get(zone).expect("known");
+            let zone = TimeZone::get(zone).expect("valid time zone");
             let path = folder.path().join("a.csv");
             let sheet = Sheet::create(&path, ReportFormat::Csv, ("Figures", columns()), &zone);
-            let mut sheet = sheet.expect("begun");
+            let mut sheet = sheet.expect("created");
             sheet.add(&row).expect("written");
             sheet.finish(&path, &[]).expect("written");
-            let text = std::fs::read_to_string(&path).expect("there");
+            let text = std::fs::read_to_string(&path).expect("readable file");
             assert!(text.starts_with('\u{feff}') && text.ends_with(line), "{text}");
         }
         let path = folder.path().join("a.xlsx");
         let zone = TimeZone::UTC;
         let sheet = Sheet::create(&path, ReportFormat::Xlsx, ("Figures", columns()), &zone);
-        let mut sheet = sheet.expect("begun");
+        let mut sheet = sheet.expect("created");
         sheet.add(&row).expect("written");
         let words = [("Talk".to_owned(), "without hold".to_owned())];
         sheet.finish(&path, &words).expect("written");
-        let bytes = std::fs::read(&path).expect("there");
+        let bytes = std::fs::read(&path).expect("readable file");
         assert!(bytes.starts_with(b"PK"), "a workbook is a ZIP archive");
     }
 }

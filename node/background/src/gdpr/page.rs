@@ -150,9 +150,9 @@ mod tests {
 
     #[test]
     fn things_are_told_in_words_and_run_nothing() {
-        let zone = TimeZone::get("Europe/Berlin").expect("known");
+        let zone = TimeZone::get("Europe/Berlin").expect("valid time zone");
         let mut text = Vec::new();
-        let mut page = Page::begin(&mut text, &zone, "2026-07-01T10:00:00.000Z").expect("memory");
+        let mut page = Page::begin(&mut text, &zone, "2026-07-01T10:00:00.000Z").expect("in-memory write");
         let call = json!({
             "started_at": "2026-07-01T08:00:00.000Z",
             "from": "+8613912345678",
@@ -161,9 +161,9 @@ mod tests {
             "note": "<script>alert(1)</script>",
             "segments": [{ "queue": "support" }],
         });
-        page.add_item(&call).expect("memory");
-        page.finish().expect("memory");
-        let text = String::from_utf8(text).expect("text");
+        page.add_item(&call).expect("in-memory write");
+        page.finish().expect("in-memory write");
+        let text = String::from_utf8(text).expect("UTF-8");
         for wanted in [
             "As of 2026-07-01 12:00:00",
             "<summary>2026-07-01 10:00:00 · +8613912345678</summary>",

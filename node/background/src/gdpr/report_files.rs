@@ -248,23 +248,23 @@ mod tests {
 
     /// The content of a file, or of all its ZIP entries.
     fn text(path: &Path) -> String {
-        let bytes = std::fs::read(path).expect("there");
+        let bytes = std::fs::read(path).expect("readable file");
         let Ok(mut book) = ZipArchive::new(io::Cursor::new(&bytes)) else {
-            return String::from_utf8(bytes).expect("text");
+            return String::from_utf8(bytes).expect("UTF-8");
         };
         let mut text = String::new();
         for place in 0..book.len() {
-            let mut part = book.by_index(place).expect("whole");
-            io::Read::read_to_string(&mut part, &mut text).expect("text");
+            let mut part = book.by_index(place).expect("valid ZIP entry");
+            io::Read::read_to_string(&mut part, &mut text).expect("UTF-8");
         }
         text
     }
 
     #[test]
     fn lists_of_calls_forget_a_person_and_nobody_else() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temporary directory");
         let (from, to) = (folder.path().join("from"), folder.path().join("to"));
-        let zone = TimeZone::get("Europe/Berlin").expect("known");
+        let zone = TimeZone::get("Europe/Berlin").expect("valid time zone");
         let erased = ErasedSubjects::for_test("0017", ANNA);
         for format in [ReportFormat::Csv, ReportFormat::Xlsx] {
             let columns = ("Calls", report_columns::cdr_columns());
@@ -287,7 +287,7 @@ mod tests {
             assert!(after.contains(BEN) && after.contains("C-8"));
             assert!(before.contains("moves") && !after.contains("moves"));
             assert!(after.contains("stays"));
-            assert!(!erase(&to, &from).expect("readable"), "nothing is left");
+            assert!(!erase(&to, &from).expect("readable"), "redaction is idempotent");
         }
     }
 

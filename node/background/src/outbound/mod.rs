@@ -161,7 +161,7 @@ mod tests {
         let site = Site::default();
         let mut spec = CampaignSpec { when: Formula::parse("tier == \"gold\"").ok(), ..CampaignSpec::default() };
         let now = TimeMs(100 * DAY);
-        let first = round_due(&site, (&spec, None), now, None).expect("none was there yet");
+        let first = round_due(&site, (&spec, None), now, None).expect("the first scan is due");
         assert_eq!((first.begun_at, first.after.clone()), (now, None));
         let mut row = CampaignRow::new("t".into(), "check".into());
         row.round = Some(first.clone());
@@ -170,7 +170,7 @@ mod tests {
         assert_eq!(round_due(&site, (&spec, Some(&row)), now.plus(9), None), None);
         let imported = |at| round_due(&site, (&spec, Some(&row)), now.plus(9_000), Some(at));
         assert_eq!(imported(now.before(9_000)), None);
-        let anew = imported(now.plus(7)).expect("there are others since");
+        let anew = imported(now.plus(7)).expect("a rescan is due after an import");
         assert_eq!(anew.begun_at, now.plus(9_000));
         let next = round_due(&site, (&spec, Some(&row)), now.plus(DAY), None);
         assert_eq!(next.map(|next| next.begun_at), Some(now.plus(DAY)));

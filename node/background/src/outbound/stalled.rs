@@ -219,9 +219,9 @@ mod tests {
         assert!(!is_late(idle(3), 0));
         assert!(!is_late(idle(3), long - 1));
         assert!(is_late(idle(3), long));
-        assert!(!is_late(idle(4), long + 1), "somebody has called");
-        assert!(!is_late(Vec::new(), long + 2), "its hours have closed");
-        assert!(!is_late(idle(4), 2 * long + 1), "it is idle anew");
+        assert!(!is_late(idle(4), long + 1), "a new call resets the timer");
+        assert!(!is_late(Vec::new(), long + 2), "its calling hours have closed");
+        assert!(!is_late(idle(4), 2 * long + 1), "the timer restarts when it is idle again");
         assert!(is_late(idle(4), 3 * long + 1));
     }
 }

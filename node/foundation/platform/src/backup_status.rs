@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn failed_attempt_leaves_the_time_of_the_last_backup() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let data = folder.path();
         record_attempt(data, Ok(Vec::new()));
         assert_eq!(read(data), BackupStatus::default(), "the node has never run");
@@ -107,8 +107,8 @@ mod tests {
         record_attempt(data, Err(&fault));
         let failed = read(data);
         assert_eq!(failed.taken_at, taken.taken_at);
-        assert!(failed.key_saved, "a later attempt does not change that");
-        assert_eq!(failed.failed.expect("noted").why, "no room");
+        assert!(failed.key_saved, "key_saved survives later attempts");
+        assert_eq!(failed.failed.expect("failure recorded").why, "no room");
         let long = OperatorError::new(code::BACKUP_FAILED, "no room ".repeat(1_000), "make some");
         record_attempt(data, Err(&long));
         assert_eq!(read(data).taken_at, taken.taken_at);
@@ -130,12 +130,12 @@ mod tests {
 
     #[test]
     fn removed_backup_is_not_told_any_more() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let data = folder.path();
         std::fs::create_dir_all(data.join("identity/incarnations")).expect("writable");
         let taken = |name: &str, at: u64| {
             let place = data.join(name);
-            std::fs::create_dir(&place).expect("new");
+            std::fs::create_dir(&place).expect("created");
             RetainedBackup { at: TimeMs(at), place: place.display().to_string(), keep: 0 }
         };
         let (first, second) = (taken("first", 1), taken("second", 2));

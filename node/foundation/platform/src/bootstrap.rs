@@ -186,12 +186,12 @@ mod tests {
 
     #[test]
     fn founded_node_has_identity_and_is_not_founded_twice() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let config = config(folder.path(), 1);
-        let missing = load(&config).err().expect("nothing there");
+        let missing = load(&config).err().expect("no identity yet");
         assert_eq!(missing.code, "SW0410");
-        init(&config, "lab").expect("founded");
-        let again = init(&config, "lab").expect_err("founded already");
+        init(&config, "lab").expect("initialised");
+        let again = init(&config, "lab").expect_err("already initialised");
         assert_eq!(again.code, "SW0411");
         let (identity, vault) = load(&config).expect("loaded");
         assert_eq!(identity.node, 1);
@@ -206,12 +206,12 @@ mod tests {
 
     #[test]
     fn another_nodes_data_is_refused_and_so_is_a_wrong_token() {
-        let folder = tempfile::tempdir().expect("a folder");
-        init(&config(folder.path(), 1), "lab").expect("founded");
+        let folder = tempfile::tempdir().expect("temp dir");
+        init(&config(folder.path(), 1), "lab").expect("initialised");
         let fault = load(&config(folder.path(), 2)).err().expect("node 1's data");
         assert_eq!(fault.code, code::NODE_FILE_VALUE);
-        let empty = tempfile::tempdir().expect("a folder");
-        let fault = join(&config(empty.path(), 2), "not-a-token", Some(2)).expect_err("no token");
+        let empty = tempfile::tempdir().expect("temp dir");
+        let fault = join(&config(empty.path(), 2), "not-a-token", Some(2)).expect_err("invalid token");
         assert_eq!(fault.code, "SW0430");
     }
 }

@@ -371,7 +371,7 @@ mod tests {
             next: "wait",
         };
         let made = Certificate::new(source, TimeMs(1_000 * DAY_MS));
-        (made.expect("made"), fails)
+        (made.expect("certificate is issued"), fails)
     }
 
     fn key(certificate: &Certificate) -> Arc<CertifiedKey> {
@@ -413,12 +413,12 @@ mod tests {
     fn names(certificate: &Certificate) -> String {
         let key = key(certificate);
         let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
-        let names = own.subject_alternative_name().expect("read").expect("some");
+        let names = own.subject_alternative_name().expect("valid SAN extension").expect("SAN extension is present");
         format!("{:?}", names.value.general_names)
     }
 
     fn identity() -> Identity {
-        identity::new("lab", 1, ([127, 0, 0, 1], 7_400).into()).expect("made")
+        identity::new("lab", 1, ([127, 0, 0, 1], 7_400).into()).expect("identity is created")
     }
 
     #[test]
@@ -426,7 +426,7 @@ mod tests {
         let known = Arc::new(Mutex::new("192.0.2.10".to_owned()));
         let read = Arc::clone(&known);
         let certificate = Certificate::for_sip(identity(), move || read.lock().clone(), None);
-        let certificate = certificate.expect("made");
+        let certificate = certificate.expect("certificate is issued");
         assert!(!names(&certificate).contains("pbx.example"));
         known.lock().push_str(" pbx.example");
         certificate.look(wall(), &NodeAlarms::default());
@@ -438,17 +438,17 @@ mod tests {
         let ours = identity();
         let host = ours.certificate_name();
         let known = || "192.0.2.10 2001:db8::10 pbx.example".to_owned();
-        let phones = Certificate::for_sip(ours.clone(), known, None).expect("made");
+        let phones = Certificate::for_sip(ours.clone(), known, None).expect("certificate is issued");
         assert_eq!(
             host_names(&phones),
             [&*host, "pbx.example", "192.0.2.10"],
-            "behind all others, because some clients look no further"
+            "addresses come last, because some clients ignore later names"
         );
         for server in ["192.0.2.10", "2001:db8::10", "pbx.example"] {
             assert!(is_proved(&ours, &phones, server), "{server}");
         }
         assert!(!is_proved(&ours, &phones, "192.0.2.11"));
-        let programs = Certificate::for_https(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("made");
+        let programs = Certificate::for_https(ours, &[IpAddr::from([192, 0, 2, 10])]).expect("certificate is issued");
         assert_eq!(host_names(&programs), [&*host]);
     }
 
@@ -456,7 +456,7 @@ mod tests {
     fn host_names(certificate: &Certificate) -> Vec<String> {
         let key = key(certificate);
         let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
-        let names = own.subject_alternative_name().expect("read").expect("some");
+        let names = own.subject_alternative_name().expect("valid SAN extension").expect("SAN extension is present");
         let names = names.value.general_names.iter();
         let hosts = names.filter_map(|name| match name {
             GeneralName::DNSName(host) => Some((*host).to_owned()),
@@ -469,10 +469,10 @@ mod tests {
     fn is_proved(authority: &Identity, certificate: &Certificate, server: &str) -> bool {
         let mut roots = RootCertStore::empty();
         let authority = authority.ca_certificate().to_vec();
-        roots.add(authority.into()).expect("an authority");
+        roots.add(authority.into()).expect("valid CA certificate");
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let judge = WebPkiServerVerifier::builder_with_provider(roots.into(), provider);
-        let judge = judge.build().expect("it has an authority");
+        let judge = judge.build().expect("non-empty root store");
         let server = ServerName::try_from(server).expect("a name");
         let shown = key(certificate);
         judge.verify_server_cert(&shown.cert[0], &shown.cert[1..], &server, &[], UnixTime::now()).is_ok()
@@ -486,7 +486,7 @@ mod tests {
         let known = Arc::new(Mutex::new(String::new()));
         let read = Arc::clone(&known);
         let certificate = Certificate::for_sip(ours, move || read.lock().clone(), None);
-        let certificate = certificate.expect("made");
+        let certificate = certificate.expect("certificate is issued");
         known.lock().push_str("pbx.example");
         let trusted = [authority.subject().as_raw()];
         let shown = ResolvesClientCert::resolve(&*certificate, &trusted, &[]);
@@ -499,7 +499,7 @@ mod tests {
         let ours = identity();
         let authority = ours.ca_certificate().to_vec();
         let (_, authority) = X509Certificate::from_der(&authority).expect("a certificate");
-        let certificate = Certificate::for_sip(ours, String::new, None).expect("made");
+        let certificate = Certificate::for_sip(ours, String::new, None).expect("certificate is issued");
         let shown = |authorities: &[&[u8]]| ResolvesClientCert::resolve(&*certificate, authorities, &[]).is_some();
         assert!(shown(&[b"another", authority.subject().as_raw()]));
         assert!(!shown(&[b"another"]) && !shown(&[]));
@@ -507,19 +507,19 @@ mod tests {
 
     #[test]
     fn an_operators_certificate_is_served_once_its_files_are_right() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let tls = TlsFiles { certificate: folder.path().join("sip.pem"), key: folder.path().join("sip.key") };
         let write = |name: &str, cluster: &Identity| {
             let valid = 0..wall().0 / 1_000 + 90 * 86_400;
             let (own, key) =
-                cluster.issue_server_certificate(&[name.to_owned()], SanFormat::Usual, &valid).expect("made");
+                cluster.issue_server_certificate(&[name.to_owned()], SanFormat::Usual, &valid).expect("certificate is issued");
             std::fs::write(&tls.certificate, crate::bootstrap::pem(&own)).expect("written");
             let key = crate::bootstrap::pem(&key).replace("CERTIFICATE", "PRIVATE KEY");
             std::fs::write(&tls.key, key).expect("written");
         };
         let ours = || "192.0.2.10".to_owned();
         let certificate = Certificate::for_sip(identity(), ours, Some(tls.clone()));
-        let certificate = certificate.expect("one of the cluster until then");
+        let certificate = certificate.expect("falls back to the cluster CA");
         let conditions = NodeAlarms::default();
         certificate.look(wall(), &conditions);
         let told = conditions.list();

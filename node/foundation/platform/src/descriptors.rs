@@ -151,7 +151,7 @@ mod tests {
             assert!(shares.phone_files >= 12 && shares.sip >= 24 && shares.rtp_pairs >= 32, "{limit}: {shares:?}");
         }
         assert_eq!(FdBudget::from_limit(AMPLE).http, limits::CONNECTIONS_MAX);
-        assert!(FdBudget::from_limit(1_024).rtp_pairs >= 180, "some ninety calls");
+        assert!(FdBudget::from_limit(1_024).rtp_pairs >= 180, "about 90 calls");
     }
 
     #[test]
@@ -159,9 +159,9 @@ mod tests {
         raise_limit().expect("enough descriptors for tests");
         let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("readable");
         assert_eq!(soft, hard);
-        let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+        let status = std::fs::read_to_string("/proc/self/status").expect("procfs is mounted");
         let size = status.lines().find_map(|line| line.strip_prefix("FDSize:"));
-        let size: u64 = size.expect("it is told").trim().parse().expect("a number");
+        let size: u64 = size.expect("FDSize is reported").trim().parse().expect("a number");
         assert!(size >= hard.min(FEW as u64), "the table holds only {size}");
         let any = File::open("/").expect("readable");
         let high = fcntl_dupfd_cloexec(any, 400).expect("a descriptor");

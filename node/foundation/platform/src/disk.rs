@@ -245,7 +245,7 @@ mod tests {
 
     #[test]
     fn folder_is_tested_and_missing_one_is_no_disk_fault() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         assert_eq!(check_writable(folder.path()), Ok(()));
         assert!(!folder.path().join(TRIAL).exists());
         assert_eq!(check_writable(&folder.path().join("gone")), Ok(()));
@@ -256,12 +256,12 @@ mod tests {
 
     #[test]
     fn reserve_of_a_larger_disk_is_given_up_at_the_start() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let reserve = folder.path().join(RESERVE);
         // The reserve is at most 64 MiB on any disk. These files are sparse.
         for (mib, stays) in [(1, true), (65, false)] {
-            let file = File::create(&reserve).expect("a writable folder");
-            file.set_len(mib * MIB).expect("a file may have holes");
+            let file = File::create(&reserve).expect("writable directory");
+            file.set_len(mib * MIB).expect("sparse files are supported");
             assert_eq!(check_writable(folder.path()), Ok(()));
             assert_eq!(reserve.exists(), stays, "{mib} MiB");
         }

@@ -305,11 +305,11 @@ mod tests {
             hep: None,
             numbers: false,
         };
-        LogFile::new(&log, path).expect("a writable folder")
+        LogFile::new(&log, path).expect("writable directory")
     }
 
     fn sizes(folder: &Path) -> Vec<(String, u64)> {
-        let files = std::fs::read_dir(folder).expect("a folder").flatten();
+        let files = std::fs::read_dir(folder).expect("readable directory").flatten();
         let mut sizes: Vec<_> = files
             .map(|file| {
                 let name = file.file_name().to_string_lossy().into_owned();
@@ -322,7 +322,7 @@ mod tests {
 
     #[test]
     fn the_log_is_bounded_in_size_and_number() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let mut file = log(&folder.path().join("node.log"), 2);
         let line = vec![b'x'; 300 << 10];
         for _ in 0..20 {
@@ -338,7 +338,7 @@ mod tests {
     fn a_number_leaves_a_line_that_stays_as_long() {
         let line = b"{\"what\":\"no sound came from +8613800138000\",\"index\":1}\n";
         let is_meant = |number: &str| number.ends_with("13800138000");
-        let changed = without(line, is_meant).expect("it is there");
+        let changed = without(line, is_meant).expect("the number matches");
         let text = String::from_utf8(changed.clone()).expect("text");
         assert!(!text.contains("138001") && text.contains("no sound came from"));
         assert_eq!((changed.len(), changed.last()), (line.len(), Some(&b'\n')));
@@ -379,15 +379,15 @@ mod tests {
 
     #[test]
     fn moved_log_is_reopened_and_readable_by_group_only() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let path = folder.path().join("node.log");
         let mut file = log(&path, 2);
         file.write_all(b"one\n").expect("written");
         std::fs::rename(&path, folder.path().join("moved")).expect("moved");
         file.lock().reopen().expect("opened");
         file.write_all(b"two\n").expect("written");
-        assert_eq!(std::fs::read_to_string(&path).expect("there"), "two\n");
-        let mode = std::fs::metadata(&path).expect("there").permissions().mode();
+        assert_eq!(std::fs::read_to_string(&path).expect("log file exists"), "two\n");
+        let mode = std::fs::metadata(&path).expect("log file exists").permissions().mode();
         assert_eq!(mode & 0o137, 0, "{mode:o}");
     }
 }

@@ -26,9 +26,9 @@ mod tests {
 
     #[test]
     fn allocated_memory_is_counted() {
-        let before = read().expect("the allocator counts");
+        let before = read().expect("allocator statistics are enabled");
         let block = std::hint::black_box(vec![1_u8; 8 << 20]);
-        let after = read().expect("the allocator counts");
+        let after = read().expect("allocator statistics are enabled");
         assert!(before.allocated > 0 && before.resident > 0);
         assert!(after.resident >= after.allocated);
         drop(block);

@@ -483,7 +483,7 @@ fn seal_with(cipher: &XChaCha20Poly1305, name: &[u8], plain: &[u8]) -> Vec<u8> {
     let payload = Payload { msg: plain, aad: name };
     let sealed = cipher
         .encrypt(&XNonce::from(nonce), payload)
-        .expect("secrets and sound are far below the cipher's limit of 256 GiB");
+        .expect("secrets and audio are far below the cipher's limit of 256 GiB");
     [[VERSION].as_slice(), &nonce, &sealed].concat()
 }
 
@@ -592,7 +592,7 @@ mod tests {
             let sealed = vault.seal_credentials(&tenant, name, "r", password);
             let aside = versioned_secret(name, version);
             let sealed = vault.rename(&tenant, (name, &aside), &sealed);
-            (secret_key(&tenant, &aside), sealed.expect("it opens"))
+            (secret_key(&tenant, &aside), sealed.expect("secret decrypts"))
         };
         let present = (secret_key(&tenant, &own), vault.seal_credentials(&tenant, &own, "r", "new"));
         let rows = [row(&own, 1, "first"), row(&own, 12, "second"), row(&other, 1, "x"), present];
@@ -645,9 +645,9 @@ mod tests {
         let sealed_key = vault(1).new_audio_key(own);
         let key = |seed, id| vault(seed).open_audio_key(id, &sealed_key);
         assert!(key(2, own).is_none() && key(1, other).is_none());
-        let key = key(1, own).expect("every node of the cluster opens it");
+        let key = key(1, own).expect("any node of the cluster can decrypt it");
         let [sealed, again] = [0, 1].map(|_| key.seal(b"place", b"sound"));
-        assert_ne!(sealed, again, "no nonce comes twice");
+        assert_ne!(sealed, again, "nonces are unique");
         assert_eq!(sealed.len(), b"sound".len() + AudioKey::MORE);
         assert_eq!(key.open(b"place", &sealed).as_deref(), Some(&b"sound"[..]));
         assert_eq!(key.open(b"elsewhere", &sealed), None);
@@ -677,7 +677,7 @@ mod tests {
         let tokens = [0, 1, 2].map(|renewals| one.admin_token(renewals));
         for (renewals, token) in (0..).zip(&tokens) {
             assert!(other.is_admin(token, renewals));
-            assert!(!other.is_admin(token, renewals + 1), "a renewal ends it");
+            assert!(!other.is_admin(token, renewals + 1), "renewal revokes the token");
             assert!(!vault(2).is_admin(token, renewals));
         }
         assert!(!one.is_admin("", 0));

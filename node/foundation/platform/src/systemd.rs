@@ -165,14 +165,14 @@ mod tests {
             Some(name) => SocketAddr::from_abstract_name(name),
             None => SocketAddr::from_pathname(name),
         };
-        let heard = UnixDatagram::bind_addr(&at.expect("a fine name")).expect("a free name");
-        heard.set_nonblocking(true).expect("our own socket");
+        let heard = UnixDatagram::bind_addr(&at.expect("valid socket name")).expect("unused socket name");
+        heard.set_nonblocking(true).expect("non-blocking mode");
         let manager = Manager::named_by(|variable| match variable {
             "NOTIFY_SOCKET" => Some(name.into()),
             "WATCHDOG_USEC" => Some(watchdog.into()),
             _ => None,
         });
-        (heard, manager.expect("the environment names one"))
+        (heard, manager.expect("NOTIFY_SOCKET is set"))
     }
 
     fn next(heard: &UnixDatagram) -> Option<String> {
@@ -183,22 +183,22 @@ mod tests {
 
     #[test]
     fn node_lives_only_while_every_duty_turns() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let name = folder.path().join("notify");
-        let (heard, manager) = pair(name.to_str().expect("plain"), "3000000");
+        let (heard, manager) = pair(name.to_str().expect("UTF-8 path"), "3000000");
         let began = Instant::now();
         for second in 0..9 {
             let now = began + Duration::from_secs(second);
             manager.turned(WatchdogCheck::Cluster, now);
             manager.turned(WatchdogCheck::Lease, now);
         }
-        assert_eq!(next(&heard), None, "the addresses are not looked after");
+        assert_eq!(next(&heard), None, "the address loop has not reported");
         manager.turned(WatchdogCheck::Addresses, began);
         assert_eq!(next(&heard).as_deref(), Some("WATCHDOG=1"));
         for duty in [WatchdogCheck::Cluster, WatchdogCheck::Lease, WatchdogCheck::Addresses] {
             manager.turned(duty, began + Duration::from_millis(500));
         }
-        assert_eq!(next(&heard), None, "the last sign is young");
+        assert_eq!(next(&heard), None, "the last ping is too recent");
     }
 
     #[test]
@@ -207,7 +207,7 @@ mod tests {
         let (heard, manager) = pair(&name, "");
         manager.turned(WatchdogCheck::Cluster, Instant::now());
         manager.reload(|| {});
-        assert_eq!(next(&heard), None, "it is not ready yet");
+        assert_eq!(next(&heard), None, "not ready yet");
         manager.said.lock().is_ready = true;
         manager.reload(|| manager.status("one\ntwo"));
         manager.status("one two");

@@ -481,7 +481,7 @@ mod tests {
         let root = parsed.parse().expect("toml");
         let mut root = Section::new(&parsed, "the file", Some(root.get_ref()), 0);
         let mut queue = root.section("queue").expect("table").expect("present");
-        queue.required("name").expect("there");
+        queue.required("name").expect("present");
         queue.number("ring_s", 1..=9).expect("absent");
         let fault = queue.finish().expect_err("unknown key");
         assert_eq!(fault.to_string(), "SW0202 f.toml:3: unknown key `ring` in [queue]; did you mean `ring_s`?");
@@ -491,7 +491,7 @@ mod tests {
     #[test]
     fn a_wrong_type_or_range_says_what_is_wanted() {
         let text = "a = 5\nb = \"x\"\nc = [1]\nd = 0x_\n";
-        assert!(source(text).parse().is_err(), "an empty hexadecimal number is no TOML");
+        assert!(source(text).parse().is_err(), "an empty hexadecimal number is invalid TOML");
         let text = "a = 5\nb = \"x\"\nc = [1]\nd = 0xff\n";
         let parsed = source(text);
         let root = parsed.parse().expect("toml");
@@ -501,6 +501,6 @@ mod tests {
         assert_eq!(root.number("b", 0..=9).expect_err("type").place.as_deref(), Some("f.toml:2"));
         assert!(root.texts("c").is_err());
         assert_eq!(root.number("d", 0..=300).expect("hex").map(|d| d.value), Some(255));
-        root.finish().expect("all asked for");
+        root.finish().expect("all keys were read");
     }
 }

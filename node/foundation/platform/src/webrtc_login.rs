@@ -132,10 +132,10 @@ mod tests {
         let login = SoftphoneLogin::new(TokenId(77), TimeMs(1_000));
         let at = |site: &Site, ends_at, now| login.line_of(&token(ends_at), site, TimeMs(now));
         assert_eq!(at(&site, 500_000, 2_000), Some("1001".into()));
-        assert_eq!(at(&site, 500_000, 500_000), None, "the token has ended");
-        assert_eq!(at(&site, 900_000, 601_000), None, "the login has ended");
+        assert_eq!(at(&site, 500_000, 500_000), None, "the token has expired");
+        assert_eq!(at(&site, 900_000, 601_000), None, "the login has expired");
         let fixed = ExtensionSpec { contact: Some("sip:1001@192.0.2.9".to_owned()), ..ExtensionSpec::default() };
         site.extensions.insert("1001".into(), fixed);
-        assert_eq!(at(&site, 500_000, 2_000), None, "it does not register");
+        assert_eq!(at(&site, 500_000, 2_000), None, "an extension with a static contact does not register");
     }
 }

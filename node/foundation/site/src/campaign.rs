@@ -115,7 +115,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "attempts",
         "3",
         1..=20,
-        "maximum attempts in a row that reach nobody, over all numbers of a lead",
+        "maximum consecutive unanswered attempts, across all numbers of a lead",
         |campaign| &mut campaign.attempts,
     ).since(1),
     CampaignKey::seconds(
@@ -146,8 +146,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::custom(
         "redial",
         "{busy = \"again in 5 minutes\", machine = \"done\"}",
-        "action for each [dial result](../supervisors/dial-results.md) that reached nobody: `done`, \
-         or a delay as in `retry`",
+        "action for each unsuccessful [dial result](../supervisors/dial-results.md): `done`, or a delay \
+         as in `retry`",
         |_, campaign, part| {
             for (result, action) in part.named_texts("redial")? {
                 campaign.redial.extend([redial_rule(&result, &action)?]);
@@ -163,7 +163,8 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
         "attempts_per_week",
         "7",
         1..=ATTEMPTS_PER_WEEK_MAX,
-        "defers a person who has had so many attempts from any campaigns within seven days; the tenant's cap applies too",
+        "defers a contact who has had this many attempts from any campaign within seven days; the \
+         tenant's cap also applies",
         |campaign| &mut campaign.attempts_per_week,
     ).since(3),
     CampaignKey::number(

@@ -29,7 +29,7 @@ const TEXT_MAX: usize = 10_000;
 const LINE_MAX: usize = 200;
 
 pub(super) const CONTENT: &[CampaignKey] = &[
-    CampaignKey::bound("flow", "\"notice\"", "IVR flow that callees hear instead of an agent", |spec| {
+    CampaignKey::bound("flow", "\"notice\"", "IVR flow that handles answered calls instead of an agent", |spec| {
         bind::flow(&mut spec.content.creative.flow)
     })
     .since(2),

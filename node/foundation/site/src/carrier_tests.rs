@@ -41,7 +41,7 @@ fn a_trunk_that_registers_needs_no_addresses() {
     let trunk = &read.site.trunks[&telco];
     assert_eq!(trunk.destinations.len(), 1);
     assert_eq!((trunk.dial_as, &*trunk.dial_prefix), (DialFormat::E164, "0"));
-    let account = trunk.account.as_ref().expect("there");
+    let account = trunk.account.as_ref().expect("account");
     assert_eq!((&*account.user, account.login()), ("co1", "acme-7"));
 }
 
@@ -78,7 +78,7 @@ fn keys_of_an_account_must_fit_together() {
         ("auth = \"digest\"\n".to_owned(), "\"ip\", \"register\" or \"both\""),
     ] {
         let fault = site(&trunk).map(|_| ()).expect_err(&trunk).to_string();
-        assert!(fault.contains(words), "{fault} says {words}");
+        assert!(fault.contains(words), "expected {words} in {fault}");
     }
     let known = "auth = \"ip\"\nuser = \"co1\"\npassword_file = \"telco.secret\"\nrealm = \"r\"\n";
     site(known).expect("an account without a registration");
@@ -88,7 +88,7 @@ fn keys_of_an_account_must_fit_together() {
 fn codecs_and_the_way_of_keys_are_read() {
     let trunk = |lines: &str| {
         let mut trunks = site(lines)?.site.trunks;
-        let trunk = trunks.remove(&TrunkName::from("telco")).expect("there");
+        let trunk = trunks.remove(&TrunkName::from("telco")).expect("trunk");
         Ok::<_, OperatorError>((trunk.codecs, trunk.keys))
     };
     let own = "codecs = [\"alaw\", \"ulaw\"]\nkeys = \"sound\"\n";
@@ -107,15 +107,15 @@ fn codecs_and_the_way_of_keys_are_read() {
         ("keys = \"tones\"\n", "\"events\", \"info\" or \"sound\""),
     ] {
         let fault = trunk(lines).expect_err(lines).to_string();
-        assert!(fault.contains(words), "{fault} says {words}");
+        assert!(fault.contains(words), "expected {words} in {fault}");
     }
 }
 
 #[test]
 fn the_example_in_the_documents_is_a_valid_site() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operators/sip-trunks.md");
-    let page = std::fs::read_to_string(page).expect("the page is there");
-    let example = page.split("```toml").nth(1).expect("it begins with one");
+    let page = std::fs::read_to_string(page).expect("readable docs page");
+    let example = page.split("```toml").nth(1).expect("TOML example");
     let example = example.split("```").next().unwrap_or_default();
     let files = BTreeMap::from([("telco.secret".to_owned(), b"geheim\n".to_vec())]);
     let read = read("site.toml", example, &files).expect("valid");

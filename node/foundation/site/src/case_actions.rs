@@ -62,7 +62,7 @@ pub(super) const ACTION: &[ActionKey] = &[
     ActionKey::text(
         "once_per",
         "\"{product}\"",
-        "runs only once per case for each value of this template; `{id}` means once in all",
+        "runs only once per case for each value of this template; `{id}` means once per case",
         |_, action, text| {
             action.once_per = Some(text.value);
             Ok(())

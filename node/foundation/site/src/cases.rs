@@ -313,13 +313,13 @@ mod tests {
              [[outcome]]\nname = \"complaint\"\ncase = \"complaint\"\n"
         );
         let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
-        let complaint = site.case_kind(&"complaint".into()).expect("it is there");
+        let complaint = site.case_kind(&"complaint".into()).expect("built-in case type");
         assert_eq!(complaint.title, "Complaint");
         assert_eq!(complaint.due, Some(SlaDuration::hours(4)));
-        assert!(complaint.remind.is_some(), "it is as it was");
+        assert!(complaint.remind.is_some(), "the built-in reminder is preserved");
         let fields = complaint.fields.iter().map(|field| field.name.as_str());
         assert_eq!(fields.collect::<Vec<_>>(), ["product", "reason"]);
-        let recall = site.case_kind(&"recall".into()).expect("it is there");
+        let recall = site.case_kind(&"recall".into()).expect("custom case type");
         assert_eq!(recall.steps[0].due, Some(SlaDuration::days(1)));
         assert_eq!(recall.owner, None);
         assert_eq!(site.workplace.cases["complaint"].as_str(), "complaint");

@@ -158,7 +158,7 @@ pub(super) const QUEUE: &[QueueKey] = &[
         "alarm_waiting",
         "0",
         0..=100_000,
-        "alarm when this many calls and chats wait; 0 = never",
+        "alarm when this many calls and chats are waiting; 0 = never",
         |queue| &mut queue.thresholds.waiting,
     )
     .since(3),

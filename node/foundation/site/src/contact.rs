@@ -35,7 +35,7 @@ pub(super) const CONTACT: &[ContactKey] = &[
     ContactKey::bound(
         "client",
         "\"acme\"",
-        "client whose phones list it; by default, the phones of no client",
+        "client whose phones list the contact; by default, phones that belong to no client",
         |contact| bind::client(&mut contact.client),
     )
     .since(3),

@@ -141,7 +141,7 @@ mod tests {
         }
         let unknown = with("999").expect("a calling code").numbering;
         assert_eq!((&*unknown.country, &*unknown.trunk_prefix), ("999", "0"));
-        let fault = with("Germany").expect_err("no name").to_string();
+        let fault = with("Germany").expect_err("country names are not accepted").to_string();
         assert!(fault.contains("\"49\" or \"DE\""), "{fault}");
     }
 

@@ -17,7 +17,8 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "abandon_max_percent",
         "3",
         1..=50,
-        "hard limit of a [predictive](../supervisors/dialer.md) campaign: abandoned calls among those answered, per 30 days",
+        "hard limit on the 30-day abandon rate of a [predictive](../supervisors/dialer.md) campaign, as \
+         a percentage of answered calls",
         |campaign| &mut campaign.dialer.abandon_max_percent,
     ).since(2),
     CampaignKey::audio(
@@ -58,7 +59,7 @@ pub(super) const DIALER: &[CampaignKey] = &[
         "blend_resume_percent",
         "90",
         2..=100,
-        "service level at which they return; 10 points higher by default",
+        "service level at which agents rejoin the campaign; 10 points higher by default",
         |campaign| &mut campaign.dialer.blend_resume_percent,
     ).since(2)
     .requires("blend_below_percent"),

@@ -444,6 +444,6 @@ password_file = "telco.secret"
             ["~ password of trunk telco changed", "~ passwords of extensions 1001-1002 changed"]
         );
         let before = Site::default();
-        assert!(password_changes(&before, &new, changed).is_empty(), "all are new");
+        assert!(password_changes(&before, &new, changed).is_empty(), "new passwords are not changes");
     }
 }

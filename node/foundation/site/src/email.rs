@@ -28,7 +28,7 @@ pub(super) const EMAIL: &[AccountKey] = &[
     AccountKey::bound(
         "aliases",
         "[\"help@example.com\"]",
-        "further addresses of this mailbox, which reply-all leaves out",
+        "additional addresses of this mailbox, which are excluded from reply-all",
         |spec| bind::list(&mut spec.email.aliases, |_, text| address(text)),
     )
     .since(3),

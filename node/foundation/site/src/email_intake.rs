@@ -89,7 +89,7 @@ pub(super) const RULE: &[RuleKey] = &[
     )
     .since(3)
     .display_with(|rule| words::list(rule.headers.iter().map(|(name, text)| format!("{name}:{text}")))),
-    RuleKey::bound("queue", "\"main\"", "queue of the new conversation, of the account's client", |rule| {
+    RuleKey::bound("queue", "\"main\"", "queue for the new conversation; must belong to the account's client", |rule| {
         bind::queue(&mut rule.queue)
     })
     .since(3),

@@ -200,7 +200,7 @@ mod tests {
             assert!(fault.contains("reach emergency services"), "{taken}: {fault}");
         }
         let range = "[[number]]\nrange = \"9100-9119\"\ntarget = \"queue:main\"";
-        assert_eq!(with(range).expect("others are left").numbers.len(), 18);
+        assert_eq!(with(range).expect("the range skips emergency numbers").numbers.len(), 18);
     }
 
     #[test]
@@ -226,7 +226,7 @@ mod tests {
         let mut codes: Vec<&str> = BY_COUNTRY.iter().map(|(code, _)| *code).collect();
         let count = codes.len();
         codes.dedup();
-        assert_eq!(codes.len(), count, "each country once");
+        assert_eq!(codes.len(), count, "duplicate country");
         for (code, numbers) in BY_COUNTRY {
             let digits = |number: &&str| number.bytes().all(|byte| byte.is_ascii_digit());
             assert!(!numbers.is_empty() && numbers.iter().all(digits), "{code}");

@@ -14,18 +14,18 @@ const HEADER_MAX: usize = 50;
 
 pub(super) const FAX: &[FaxKey] = &[
     FaxKey::manual("name", "\"office\"", "name of the line; route a number to it with `fax:NAME`").since(2).required(),
-    FaxKey::bound("queue", "\"main\"", "queue whose agents get received faxes and may send", |fax| {
+    FaxKey::bound("queue", "\"main\"", "queue whose agents receive inbound faxes and may send faxes", |fax| {
         bind::queue(&mut fax.queue)
     })
     .since(2),
-    FaxKey::bound("email", "[\"fax@example.com\"]", "addresses that get received faxes as PDF", |fax| {
+    FaxKey::bound("email", "[\"fax@example.com\"]", "e-mail addresses to which inbound faxes are sent as PDF", |fax| {
         bind::list(&mut fax.email, |_, text| email_address(text, "fax@example.com"))
     })
     .since(2),
     FaxKey::bound(
         "caller_id",
         "\"+4930123450\"",
-        "outbound caller ID and station ID; defaults to the number that leads to this line",
+        "outbound caller ID and station ID; defaults to the number that routes to this line",
         |fax| bind::caller_id(&mut fax.caller_id),
     )
     .since(2),
@@ -46,8 +46,8 @@ pub(super) const FAX: &[FaxKey] = &[
     FaxKey::flag("t38", "false", "whether to offer and accept T.38; otherwise G.711 is used", |fax| &mut fax.t38)
         .since(2),
     FaxKey::number("channels", "2", 1..=32, "concurrent calls in each direction", |fax| &mut fax.channels).since(2),
-    FaxKey::number("attempts", "5", 1..=10, "calls before an outbound fax fails", |fax| &mut fax.attempts).since(2),
-    FaxKey::seconds("retry_s", "60", 1..=3_600, "pause between attempts", |fax| &mut fax.retry_ms).since(2),
+    FaxKey::number("attempts", "5", 1..=10, "maximum call attempts for an outbound fax", |fax| &mut fax.attempts).since(2),
+    FaxKey::seconds("retry_s", "60", 1..=3_600, "retry interval", |fax| &mut fax.retry_ms).since(2),
 ];
 
 impl SiteReader<'_> {

@@ -83,7 +83,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
     TestKey::custom(
         "data",
         "{verstat = \"failed\"}",
-        "[call data](../operators/call-data.md) with which the call arrives",
+        "initial [call data](../operators/call-data.md) of the call",
         |_, test, part| {
             let data = part.named_texts("data")?.into_iter();
             test.caller.data = data.map(|(name, text)| (name.value, text.value)).collect();

@@ -254,7 +254,7 @@ mod tests {
             let own = known.get(*section).expect(section);
             for name in names.split(' ') {
                 assert!(!own.contains(name), "{section} has {name}");
-                assert!(seen.insert((section, name)), "{section} {name} comes twice");
+                assert!(seen.insert((section, name)), "duplicate entry: {section} {name}");
             }
             // Text in backticks is a key of some section, with or without a value.
             for quoted in ours.split('`').skip(1).step_by(2) {

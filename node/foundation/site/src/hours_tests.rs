@@ -24,7 +24,7 @@ fn site(text: &str) -> Result<Site, OperatorError> {
 fn office(text: &str) -> HoursSpec {
     let site = site(text).expect("valid");
     let spec = site.hours.get(&HoursName::from("office"));
-    spec.expect("they are there").clone()
+    spec.expect("office hours").clone()
 }
 
 /// The open times of a day in UTC.
@@ -89,11 +89,11 @@ fn the_days_to_come_are_the_days_one_by_one() {
         let week = days.map(|day| format!("{day} = \"{spans}\"\n")).concat();
         let text = format!("[[hours]]\nname = \"office\"\ntimezone = \"{zone}\"\n{week}");
         let site = site(&text).expect("valid");
-        let spec = site.hours.values().next().expect("they are there");
+        let spec = site.hours.values().next().expect("office hours");
         for begin in ["2027-03-20", "2027-10-25", "2027-04-01", "2026-09-01"] {
             let first = begin.parse::<Date>().expect("a date");
             let noon = first.at(12, 0, 0, 0).in_tz("UTC").expect("a time");
-            let now = TimeMs(u64::try_from(noon.timestamp().as_millisecond()).expect("late"));
+            let now = TimeMs(u64::try_from(noon.timestamp().as_millisecond()).expect("after the epoch"));
             let found = open_times(&site, now);
             let [found] = found.as_slice() else {
                 panic!("{found:?}");
@@ -120,7 +120,7 @@ fn the_days_to_come_are_the_days_one_by_one() {
 }
 
 fn date_of(ms: u64, zone: &str) -> Date {
-    let at = jiff::Timestamp::from_millisecond(i64::try_from(ms).expect("soon")).expect("a time");
+    let at = jiff::Timestamp::from_millisecond(i64::try_from(ms).expect("fits i64")).expect("a time");
     at.in_tz(zone).expect("a zone").date()
 }
 
@@ -129,8 +129,8 @@ fn numbers_follow_hours() {
     let number = |rest: &str| {
         let text = format!("{WEEK}[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\nhours = \"office\"\n{rest}");
         let site = site(&text).expect("valid");
-        let number = site.numbers.get("4008").expect("it is there");
-        number.hours.clone().expect("it follows them").1
+        let number = site.numbers.get("4008").expect("number 4008");
+        number.hours.clone().expect("business hours").1
     };
     let told = |closed| match closed {
         AfterHoursAction::Told(language) => Some(language.as_str()),

@@ -479,7 +479,7 @@ mod tests {
         let fewer = fewer.expect("valid");
         assert_eq!(names(&fewer.removed), ["5001"]);
         assert_eq!(names(&fewer.site.imported), ["5002"]);
-        assert_eq!(fewer.site.extensions.len(), 5, "the text's stay");
+        assert_eq!(fewer.site.extensions.len(), 5, "extensions from the site file remain");
     }
 
     #[test]
@@ -519,11 +519,11 @@ mod tests {
         assert_eq!(names(&named.site.imported), ["5001", "5002"]);
         assert!(named.generated.contains(&Extension::from("5001")));
         let left_out = import(&named.site, "u.csv", b"extension,password\n5002,b\n", true);
-        let fault = left_out.expect_err("an agent works there");
+        let fault = left_out.expect_err("an agent uses the extension");
         assert!(fault.to_string().contains("agent a1"), "{fault}");
         let written = apply(&SITE.replace("1001-1003", "5001-5001")).expect("valid");
-        assert_eq!(names(&written.site.imported), ["5002"], "now the text's");
-        let taken = apply(&SITE.replace("4008", "5002")).expect_err("taken");
+        assert_eq!(names(&written.site.imported), ["5002"], "the site file now defines 5001");
+        let taken = apply(&SITE.replace("4008", "5002")).expect_err("number conflict");
         assert_eq!(&*taken.code, code::SITE_DUPLICATE);
         let line = SITE.lines().position(|line| line.starts_with("number"));
         let place = line.map(|line| format!("site.toml:{}", line + 1));

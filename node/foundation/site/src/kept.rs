@@ -193,15 +193,15 @@ password_file = "telco.secret"
         let of = SecretOwner::Trunk(TrunkName::from("telco"));
         assert_eq!((secrets.len(), &secrets[0].of), (1, &of));
         let template = format!("{SITE}[[phone_model]]\ntemplate = \"telco.secret\"\n");
-        assert!(secret_files(&template).is_empty(), "it would be readable");
+        assert!(secret_files(&template).is_empty(), "the secret would leak as a template");
         let words = SITE.replace("telco.secret", "french/rules");
         let words = format!("{words}[[language]]\nname = \"fr\"\nwords = \"french\"\n");
-        assert!(secret_files(&words).is_empty(), "so would its rules");
+        assert!(secret_files(&words).is_empty(), "the secret would leak as language rules");
         // The cluster substitutes the stored secret.
         kept.insert(secrets[0].path.clone(), b"s3cret".to_vec());
         let again = read("site.toml", SITE, &kept).expect("valid");
         assert!(again.site == first.site, "nothing has changed");
-        assert!(again.passwords.is_empty(), "they stay as they are");
+        assert!(again.passwords.is_empty(), "passwords are unchanged");
         assert!(again.generated.contains(&Extension::from("1001")));
 
         let elsewhere = SITE.replace("sip:telco.example", "sip:other.example");

@@ -59,11 +59,11 @@ fn no_key_changes_the_site_without_a_word() {
                 }
             }
             let next = "add `.display_with(…)` to the key, or its section to diff.rs";
-            assert!(!changes.is_empty(), "nobody is told of {line}: {next}");
+            assert!(!changes.is_empty(), "the diff omits {line}: {next}");
             told += 1;
         }
     }
-    assert!(told > 50, "only {told} of the examples can be left out");
+    assert!(told > 50, "only {told} of the examples can be removed");
 }
 
 /// The voicemail and caller ID examples can be copied verbatim into a new site.

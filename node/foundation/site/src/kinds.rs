@@ -388,8 +388,8 @@ mod tests {
         let site = read("site.toml", &text, &BTreeMap::new()).expect("valid").site;
         let titles: Vec<&str> = site.records.customer_fields.iter().map(|one| one.title.as_str()).collect();
         assert_eq!(titles, ["Full name", "region"]);
-        let purchase = site.kind(&"purchase".into()).expect("it is there");
-        let dealer = purchase.field("dealer").expect("it was there before");
+        let purchase = site.kind(&"purchase".into()).expect("built-in kind");
+        let dealer = purchase.field("dealer").expect("built-in field");
         assert_eq!(dealer.form, FieldType::Link("dealer".into()));
         assert!(purchase.field("colour").is_some() && purchase.field("price").is_some());
         assert_eq!(purchase.title, "Purchase");

@@ -25,7 +25,7 @@ type CanaryKey = SiteKey<CanarySpec>;
 
 pub(super) const TARGET: &[TargetKey] = &[
     TargetKey::manual("name", "\"abandons\"", "unique name").since(2).required(),
-    TargetKey::enumeration("metric", "\"abandonment\"", "what is measured", |spec| &mut spec.goal.metric)
+    TargetKey::enumeration("metric", "\"abandonment\"", "the metric to measure", |spec| &mut spec.goal.metric)
         .since(2)
         .required(),
     TargetKey::custom(
@@ -65,7 +65,7 @@ pub(super) const TARGET: &[TargetKey] = &[
         "min_sample",
         "50",
         1..=CANARY_SAMPLE,
-        "fewest calls, surveys or reviews that are judged",
+        "minimum number of calls, surveys or reviews needed for an evaluation",
         |spec| &mut spec.goal.min_sample,
     )
     .since(2),

@@ -309,13 +309,13 @@ steps = [
         assert!(own.words.contains_key("not-spoken"));
         assert!(!own.words.contains_key("Dezember"), "no text needs it");
         let (_, written) = heard(&read.site, "soon");
-        assert_eq!(written, "Ihr Guthaben: soon.", "a voice reads it");
+        assert_eq!(written, "Ihr Guthaben: soon.", "falls back to TTS");
 
         let date = saying("de_DE-thorsten-medium", "Am {it:date}.", &[]).expect("valid");
         let (_, written) = heard(&date.site, "2026-12-24");
         assert_eq!(written, "Am vierundzwanzigsten Dezember.");
         let english = saying("en-gb", "{it:date}", &[]).expect("valid").site;
-        assert!(english.own_words.is_empty(), "its words are recorded");
+        assert!(english.own_words.is_empty(), "English prompts are prerecorded");
     }
 
     #[test]
@@ -341,7 +341,7 @@ steps = [
         assert_eq!(recorded, own.words.get("un").map(|word| &word.sound));
         let kept: Vec<&String> = read.site.files.keys().collect();
         let wanted = ["french/rules", "french/said", "french/un.wav", "french/words"];
-        assert_eq!(kept, wanted, "it can be applied again");
+        assert_eq!(kept, wanted, "the files needed to reapply the site are stored");
     }
 
     #[test]
@@ -378,7 +378,7 @@ steps = [
         let outside = FRENCH.replace("french", "../french");
         let text = format!("{}{outside}", SITE.replace("VOICE", "fr"));
         let told = read("site.toml", &text, &BTreeMap::new()).map(|_| ());
-        let told = told.expect_err("it is elsewhere").to_string();
+        let told = told.expect_err("outside the site directory").to_string();
         assert!(told.contains("is not a valid language directory"), "{told}");
     }
 }

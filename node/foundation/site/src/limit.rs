@@ -53,7 +53,7 @@ macro_rules! limit_keys {
                 "minutes_per_month",
                 "6000",
                 0..=COUNT_MAX,
-                "the same limit per month",
+                "like `minutes_per_day`, but per month",
                 |spec| &mut spec.limits.minutes_per_month,
             ).since(1)
             .display_with(|spec| most(spec.limits.minutes_per_month)),
@@ -67,7 +67,7 @@ macro_rules! limit_keys {
             SiteKey::<$spec>::bound(
                 "cost_per_month",
                 "\"200.00\"",
-                "the same limit per month",
+                "like `cost_per_day`, but per month",
                 |spec| bind::parsed(&mut spec.limits.cost_per_month, |text| parse_money(&text)),
             ).since(1)
             .display_with(|spec| most(spec.limits.cost_per_month.map(format_amount))),

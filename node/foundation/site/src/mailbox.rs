@@ -19,7 +19,8 @@ const MEMBERS_MAX: usize = 100;
 pub(super) const OPERATOR: GlobalKey = GlobalKey::text(
     "voicemail_operator",
     "\"extension:1001\"",
-    "default `operator` of extensions' [voicemail boxes](../operators/voicemail.md), except clients'",
+    "default `operator` for the [voicemail boxes](../operators/voicemail.md) of extensions that belong \
+     to no client",
     |reading, _, text| {
         reading.voicemail_operator = Some(text);
         Ok(())

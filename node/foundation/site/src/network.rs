@@ -17,7 +17,8 @@ pub(super) const NETWORK: &[NetworkKey] = &[
     NetworkKey::texts(
         "addresses",
         "[\"192.0.2.20\"]",
-        "its service addresses; the nth moves with the nth of the default network",
+        "the network's service addresses; the nth fails over together with the nth address of the \
+         default network",
         |reading, network, texts| {
             for text in &texts {
                 let address = unclaimed_address(&reading.read.site, text)?;
@@ -35,7 +36,7 @@ pub(super) const NETWORK: &[NetworkKey] = &[
     NetworkKey::texts(
         "peers",
         "[\"10.9.0.0/16\"]",
-        "hosts that are called from these addresses, besides those routed through their subnet",
+        "hosts that are contacted from these addresses, in addition to those routed through their subnet",
         |reading, network, texts| {
             for text in &texts {
                 let peers = sources::network(text)?.trunc();

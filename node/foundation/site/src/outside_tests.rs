@@ -76,7 +76,7 @@ numbers = ["(030) 555012"]
 #[test]
 fn trunk_without_destinations_is_no_way_out() {
     let more = "[[trunk]]\nname = \"in\"\n[[route]]\nprefix = \"7\"\ntrunk = \"in\"\n";
-    let fault = site(more).map(|_| ()).expect_err("no way out").to_string();
+    let fault = site(more).map(|_| ()).expect_err("no destinations").to_string();
     assert!(fault.contains("site.toml:5") && fault.contains("`destinations`"), "{fault}");
 }
 

@@ -299,7 +299,7 @@ mod tests {
         let other = |lines: &str| format!("{CARD}client = \"acme\"\n[[crm]]\nname = \"b\"\n{CARD}{lines}");
         assert!(site(&other("queues = [\"main\"]")).is_ok());
         let told = site(&other("client = \"acme\"")).map(|_| ());
-        let told = told.expect_err("twice").to_string();
+        let told = told.expect_err("overlapping scopes").to_string();
         assert!(told.contains("already assigned to CRM own"), "{told}");
     }
 }

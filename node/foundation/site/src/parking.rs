@@ -36,7 +36,7 @@ pub(super) const PARK: &[ParkKey] = &[
     ParkKey::flag(
         "announce_call",
         "true",
-        "whether to call a parker who could not hear the slot, and announce it",
+        "whether to call the parker back to announce the slot, if it could not be announced during the transfer",
         |park| &mut park.announce_call,
     )
     .since(3)

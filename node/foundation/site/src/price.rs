@@ -252,7 +252,7 @@ price = [{ per = "minute", amount = "0.35" }, { per = "outcome", name = "order",
         assert_eq!(acme.agent_minute, Some(400_000));
         let prices: Vec<String> = acme.prices.iter().map(price_words).collect();
         assert_eq!(prices, ["minute 0.35", "order 5.00"]);
-        let report = site.reports.values().next().expect("there is one");
+        let report = site.reports.values().next().expect("one report");
         assert_eq!((report.every, report.by), (ReportEvery::Month, ReportBy::Whole));
     }
 

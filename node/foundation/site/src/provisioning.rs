@@ -171,8 +171,8 @@ mod tests {
         let site = with(&format!("{phones}{OWN}"), "a = {{ login }}\n").expect("valid");
         let phones = &site.provisioning;
         assert_eq!((phones.networks.len(), phones.lamps.len()), (1, 2));
-        let own = phones.models.get("own").expect("read");
-        assert!(site.blobs.contains_key(&own.template), "every node gets it");
+        let own = phones.models.get("own").expect("custom model");
+        assert!(site.blobs.contains_key(&own.template), "the template is replicated");
         assert_eq!(with("", "").expect("valid").provisioning, Provisioning::default());
     }
 

@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn networks_inside_are_the_private_ones_unless_written() {
         let usual = site("[public]\naddress = \"203.0.113.5\"\n").expect("valid");
-        let usual = usual.site.public.expect("written");
+        let usual = usual.site.public.expect("[public] is set");
         let address = IpAddr::from([203, 0, 113, 5]);
         let expected = NatSpec { address, ..NatSpec::default() };
         assert_eq!((&usual, usual.inside.len()), (&expected, 8));

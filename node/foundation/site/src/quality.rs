@@ -27,11 +27,11 @@ pub(super) const SCORECARD: &[CardKey] = &[
     CardKey::manual("name", "\"service\"", "name of the scorecard").since(2).required(),
     CardKey::bound("title", "\"Customer service\"", "display name", |card| bind::parsed(&mut card.title, short))
         .since(2),
-    CardKey::bound("client", "\"acme\"", "the only client whose contacts it scores; shared by default", |card| {
+    CardKey::bound("client", "\"acme\"", "restricts the scorecard to this client's contacts; shared by default", |card| {
         bind::client(&mut card.client)
     })
     .since(2),
-    CardKey::number("pass_percent", "85", 0..=100, "lowest passing score", |card| &mut card.pass_percent).since(2),
+    CardKey::number("pass_percent", "85", 0..=100, "minimum passing score", |card| &mut card.pass_percent).since(2),
     CardKey::flag("agent_playback", "false", "whether agents may play their reviewed calls", |card| {
         &mut card.agent_playback
     })
@@ -87,7 +87,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
         .since(2)
         .required(),
     RuleKey::number("percent", "5", 1..=100, "share of the matching contacts", |rule| &mut rule.percent).since(2),
-    RuleKey::number("max_per_agent", "3", 1..=1_000, "most reviews per agent within `days`", |rule| {
+    RuleKey::number("max_per_agent", "3", 1..=1_000, "maximum reviews per agent within `days`", |rule| {
         &mut rule.max_per_agent
     })
     .since(2),
@@ -136,7 +136,7 @@ pub(super) const SAMPLING: &[RuleKey] = &[
     })
     .since(2)
     .display_with(|rule| words::list(&rule.outcomes)),
-    RuleKey::seconds("min_duration_s", "30", 0..=86_400, "shortest talk or handle time", |rule| {
+    RuleKey::seconds("min_duration_s", "30", 0..=86_400, "minimum talk or handle time", |rule| {
         &mut rule.min_duration_ms
     })
     .since(2),

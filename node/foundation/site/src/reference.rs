@@ -502,7 +502,7 @@ pub(super) mod tests {
         let page = std::fs::read_to_string(path).expect("the page");
         assert!(
             page == reference(),
-            "the page is stale: STROWGER_RECORD=1 cargo test -p strowger-site the_page_is_made"
+            "the page is stale: STROWGER_RECORD=1 cargo test -p strowger-site reference_page_is_up_to_date"
         );
     }
 

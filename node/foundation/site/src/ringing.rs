@@ -39,7 +39,7 @@ alerting_keys!(RingGroupSpec, GROUP_ALERT_INFO, GROUP_NAME_PREFIX);
 pub(super) const GROUP_CONFIRM: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec>::flag(
     "confirm",
     "true",
-    "outside members must press 1 to accept, so that their voicemail cannot take the call",
+    "external members must press 1 to accept, so that their voicemail cannot answer the call",
     |group| &mut group.confirm,
 )
 .since(3);
@@ -47,7 +47,7 @@ pub(super) const GROUP_CONFIRM: SiteKey<RingGroupSpec> = SiteKey::<RingGroupSpec
 pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::bound(
     "outside",
     "\"901715550123\"",
-    "[outside number](../operators/follow-me.md#agents), rung together with any other phones",
+    "[external number](../operators/follow-me.md#agents), rung simultaneously with any other phones",
     |agent| bind::resolved(&mut agent.outside.number, |reading, text| reading.outside_number(&text)),
 )
 .since(3);
@@ -55,7 +55,7 @@ pub(super) const AGENT_OUTSIDE: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::bound
 pub(super) const AGENT_CONFIRM: SiteKey<AgentSpec> = SiteKey::<AgentSpec>::flag(
     "confirm",
     "true",
-    "the agent must press 1 to accept a call on the outside number",
+    "the agent must press 1 to accept a call on the external number",
     |agent| &mut agent.outside.confirm,
 )
 .since(3)

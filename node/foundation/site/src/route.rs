@@ -68,7 +68,7 @@ pub(super) const ROUTE: &[RouteKey] = &[
     RouteKey::texts(
         "extensions",
         "[\"1001\"]",
-        "the only extensions or ranges that use the route, also for their forwarding and transfers",
+        "restricts the route to these extensions or ranges, including their forwarded and transferred calls",
         |reading, route, texts| {
             route.extensions = extensions(reading, &texts)?;
             Ok(())

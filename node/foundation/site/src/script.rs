@@ -269,7 +269,7 @@ pub(super) const STEP: &[DraftKey] = &[
         "skill",
         "\"lang>=2\"",
         "skill expression for this call, in addition to the queue's; waived at the first `relax` step, \
-         and while no agent at work matches it",
+         and while no agent on duty matches it",
         |reading, step, text| {
             step.attribute = Some(Attribute::Skill(reading.skill_rule(&text)?));
             Ok(())

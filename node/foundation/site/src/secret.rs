@@ -318,14 +318,14 @@ steps = [
         let card = &site.workplace.secrets["card"];
         assert!(card.check.has_check_digit && card.check.look_up.is_none());
         assert_eq!((card.check.least, card.check.most), (12, 19));
-        let step = &site.flows.values().next().expect("there is one").steps[0];
+        let step = &site.flows.values().next().expect("one flow").steps[0];
         let FlowStep::Ask(ask) = step else {
             panic!("{step:?}");
         };
         let DigitRule::Checked(check) = &ask.digits else {
             panic!("{ask:?}");
         };
-        let place = check.look_up.as_ref().expect("it names one");
+        let place = check.look_up.as_ref().expect("lookup");
         assert_eq!((place.look_up.as_str(), &*place.key), ("pins", USUAL_KEY));
     }
 

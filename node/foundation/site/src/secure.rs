@@ -185,7 +185,7 @@ mod tests {
         let secure = site.extensions.values().map(|spec| spec.secure);
         let expected = [EncryptionPolicy::Required, EncryptionPolicy::Required, EncryptionPolicy::Off];
         assert_eq!(Vec::from_iter(secure), expected);
-        let trunk = site.trunks.values().next().expect("there");
+        let trunk = site.trunks.values().next().expect("trunk");
         assert_eq!(trunk.secure, EncryptionPolicy::Required);
         assert_eq!(trunk.authorities.as_deref(), Some(AUTHORITY));
         assert!(trunk.shows_certificate);
@@ -218,7 +218,7 @@ mod tests {
             ("origins = [\"crm.example:8443\"]\n".to_owned(), "only the host name"),
         ] {
             let fault = site(&rest).map(drop).expect_err(&rest).to_string();
-            assert!(fault.contains(words), "{fault} says {words}");
+            assert!(fault.contains(words), "expected {words} in {fault}");
         }
     }
 }

@@ -20,7 +20,7 @@ pub(super) const GATEWAY_KEYS: usize = 4;
 const FIELDS: [&str; 7] = ["from", "to", "text", "id", "status", "error", "sent_id"];
 
 pub(super) const SMS: &[AccountKey] = &[
-    AccountKey::enumeration("protocol", "\"smpp\"", "how the [carrier](../operators/sms.md) is reached", |spec| {
+    AccountKey::enumeration("protocol", "\"smpp\"", "protocol used to reach the [carrier](../operators/sms.md)", |spec| {
         &mut spec.sms.protocol
     })
     .since(2),
@@ -56,7 +56,7 @@ pub(super) const SMS: &[AccountKey] = &[
         bind::list(&mut spec.sms.destinations, |_, text| prefix(text))
     })
     .since(2),
-    AccountKey::bound("stop_words", "[\"STOP\"]", "texts that add their sender to the DNC list", |spec| {
+    AccountKey::bound("stop_words", "[\"STOP\"]", "opt-out keywords, which add the sender to the DNC list", |spec| {
         bind::list(&mut spec.sms.stop_words, |_, text| single_line(text))
     })
     .since(2),

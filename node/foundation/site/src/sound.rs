@@ -108,7 +108,7 @@ mod tests {
         for file in [flac, wav.clone()] {
             let files = BTreeMap::from([("tone".to_owned(), file)]);
             let read = read("site.toml", site, &files).expect("valid");
-            let id = read.site.music.expect("written");
+            let id = read.site.music.expect("configured");
             assert_eq!(read.site.blobs.get(&id), Some(&(wav.len() as u64)));
             assert!(read.blobs[&id] == wav);
         }
@@ -154,7 +154,7 @@ mod tests {
     fn sounds_of_a_site_have_a_limit_together() {
         let most = limits::SITE_SOUNDS_BYTES_MAX;
         assert_eq!(check_total_size(most - 5, 5), Ok(()));
-        let refused = check_total_size(most - 5, 6).expect_err("too much");
+        let refused = check_total_size(most - 5, 6).expect_err("over the limit");
         assert_eq!(refused, "audio files total 257 MiB, over the limit of 256 MiB");
     }
 }

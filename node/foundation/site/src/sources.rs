@@ -158,13 +158,13 @@ mod tests {
             ("203.0.113.5", false),
         ] {
             let sources = format!("sources = [\"{sources}\"]");
-            assert!(site(&sources).is_ok(), "{sources} for calls that come in");
+            assert!(site(&sources).is_ok(), "{sources} is valid for inbound calls");
             let dials = format!("{sources}\nmay_dial_out = true");
             let fault = site(&dials).err().map(|fault| fault.to_string());
             assert_eq!(fault.is_some(), is_wide, "{fault:?}");
             assert!(fault.is_none_or(|fault| fault.contains("at your cost")));
             let meant = format!("{dials}\nanybody_may_dial_out = true");
-            assert!(site(&meant).is_ok(), "{sources} is meant");
+            assert!(site(&meant).is_ok(), "{sources} is acknowledged");
         }
     }
 

@@ -370,7 +370,7 @@ mod tests {
              [[segment]]\nname = \"a\"\nwhen = 'region == \"north\"'\n"
         );
         let read = read_collecting_errors("site.toml", &text, &BTreeMap::new(), &BTreeMap::new());
-        let mistakes = read.map(drop).expect_err("the form is none");
+        let mistakes = read.map(drop).expect_err("invalid field type");
         assert!(mistakes.others.is_empty(), "{mistakes:?}");
     }
 }

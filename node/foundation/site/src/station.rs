@@ -63,7 +63,7 @@ pub(super) const STATION: &[StationKey] = &[
         |station| bind::parsed(&mut station.no_show_after, |text| term(&text)),
     )
     .since(3),
-    StationKey::bound("client", "\"acme\"", "take only this client's cases", |station| {
+    StationKey::bound("client", "\"acme\"", "restricts bookings to this client's cases", |station| {
         bind::client(&mut station.client)
     })
     .since(3),

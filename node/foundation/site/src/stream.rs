@@ -53,7 +53,7 @@ const SERVER: &[StreamKey] = &[
         "timeout_s",
         "3",
         1..=60,
-        "timeout of the handshake; a write or a ping gets four times as long",
+        "handshake timeout; writes and pings time out after four times as long",
         |spec| &mut spec.timeout_ms,
     )
     .since(2),
@@ -81,9 +81,9 @@ const SESSION: &[StreamKey] = &[
         |spec| &mut spec.first_audio_ms,
     )
     .since(2),
-    StreamKey::seconds("idle_s", "30", 1..=3_600, "longest time without audio from the bot", |spec| &mut spec.idle_ms)
+    StreamKey::seconds("idle_s", "30", 1..=3_600, "maximum time without audio from the bot", |spec| &mut spec.idle_ms)
         .since(2),
-    StreamKey::seconds("max_s", "600", 1..=14_400, "longest session", |spec| &mut spec.max_ms).since(2),
+    StreamKey::seconds("max_s", "600", 1..=14_400, "maximum session duration", |spec| &mut spec.max_ms).since(2),
 ];
 
 const CALLS: &[StreamKey] = &[StreamKey::bound(

@@ -133,9 +133,9 @@ fn the_documented_site_is_read() {
     assert!(site.agents.get(&AgentId::from("s02")).is_some_and(|agent| agent.signed_in));
     assert_eq!(site.tiers.get("vip"), Some(&100));
     let numbering = (&*site.numbering.trunk_prefix, &*site.numbering.area);
-    assert_eq!(numbering, ("0", "10"), "as usual unless written");
+    assert_eq!(numbering, ("0", "10"), "the trunk prefix has its default");
     // The other blob is the extension table.
-    assert_eq!(site.blobs.len(), 2, "the same sound twice is one blob");
+    assert_eq!(site.blobs.len(), 2, "identical audio is stored once");
     assert_eq!(site.routes.first().map(|route| route.prefix.as_str()), Some("99"));
     let queue = site.queues.get(&QueueName::from("main")).expect("queue");
     assert_eq!((queue.ring_ms, queue.wrap_ms, queue.missed_max), (15_000, 10_000, 3));
@@ -199,12 +199,12 @@ fn calls_out_and_emergency_numbers_have_defaults() {
     let site = read("s", GOOD, &attachments()).expect("valid").site;
     let calls_out = |site: &Site, name: &str| site.extensions[&Extension::from(name)].calls_out;
     assert_eq!(calls_out(&site, "1001"), Some(4));
-    assert_eq!(calls_out(&site, "b000"), None, "a fixed device");
+    assert_eq!(calls_out(&site, "b000"), None, "static device");
     let numbers: Vec<&str> = site.emergency.iter().map(String::as_str).collect();
     assert_eq!(numbers, ["110", "119", "120", "122"]);
     let music = site.queues[&QueueName::from("main")].music;
     assert!(music.is_some());
-    assert_eq!(site.music, music, "unless written it is that of a queue");
+    assert_eq!(site.music, music, "defaults to a queue's music");
 
     let text = GOOD.replacen("area = \"10\"", "area = \"10\"\nemergency = [\"999\"]\nmusic = \"ten.wav\"", 1).replacen(
         "range = \"1001-1020\"",
@@ -242,7 +242,7 @@ fn announcements_to_agents_last_at_most_ten_seconds() {
     let text = GOOD.replacen("ring_s = 15", key, 1);
     let read = read("s", &text, &attachments()).expect("valid");
     let queue = &read.site.queues[&QueueName::from("main")];
-    let blob = queue.agent_announcement.expect("written");
+    let blob = queue.agent_announcement.expect("configured");
     assert_eq!(read.site.blobs.get(&blob), Some(&160_044));
     let second = &read.site.queues[&QueueName::from("second")];
     assert_eq!(second.agent_announcement, None);
@@ -330,8 +330,8 @@ fn mistakes_name_code_line_and_remedy() {
         let line = format!("site.toml:{}", before.split('\n').count());
         let place = if place.is_empty() { &line } else { place };
         assert_eq!(fault.code, code, "{message}");
-        assert!(message.contains(&format!("{place}:")), "{message} names {place}");
-        assert!(message.contains(words), "{message} says {words}");
+        assert!(message.contains(&format!("{place}:")), "expected {place} in {message}");
+        assert!(message.contains(words), "expected {words} in {message}");
     }
 }
 
@@ -458,7 +458,7 @@ fn impossible_service_address_is_refused_with_its_line() {
     ] {
         let fault = read_at(address).map(|_| ()).expect_err(address);
         let line = GOOD.lines().position(|line| line.starts_with("service_addresses"));
-        let place = format!("site.toml:{}", line.expect("there") + 2);
+        let place = format!("site.toml:{}", line.expect("service_addresses line") + 2);
         assert!(fault.to_string().contains(&place), "{fault}");
     }
 }
@@ -474,7 +474,7 @@ fn each_ipv6_service_address_accompanies_an_ipv4_one() {
         read_as(valid).expect(valid);
     }
     let fault = read_as("\"fd00::1\", \"127.0.0.1\", \"fd00::2\"").map(drop);
-    let fault = fault.expect_err("two to one").to_string();
+    let fault = fault.expect_err("unpaired IPv6 address").to_string();
     assert!(fault.contains("fd00::2 has no IPv4 address"), "{fault}");
 }
 

@@ -17,7 +17,7 @@ pub(super) const TRAINING: &[ScenarioKey] = &[
     ScenarioKey::custom(
         "turns",
         "[{ play = \"hello.wav\" }]",
-        "what the caller says, in order; each `play` is an audio file or TTS text",
+        "the simulated caller's turns, in order; each `play` is an audio file or TTS text",
         |reading, spec, part| {
             for mut turn in part.sections("turns")? {
                 turn.allow_only(["play"])?;

@@ -62,7 +62,8 @@ pub(super) const TRUNK: &[TrunkKey] = &[
         "cps_out",
         "5",
         0..=limits::TRUNK_CPS_MAX,
-        "[outbound calls per second](../operators/carrier-outages.md#outbound-call-rate) across the cluster; further ones wait; 0 = no limit",
+        "[outbound calls per second](../operators/carrier-outages.md#outbound-call-rate) across the \
+         cluster; excess calls wait; 0 = no limit",
         |trunk| &mut trunk.cps_out,
     ).since(3),
     super::network::TRUNK_NETWORK,

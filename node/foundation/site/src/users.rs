@@ -178,7 +178,7 @@ mod tests {
         assert_eq!(first.passwords[&extension], "a,b");
         let spec = &first.site.extensions[&extension];
         assert_eq!((spec.name.as_deref(), spec.pickup.as_deref()), (Some("陈晓明"), Some("desk")));
-        let mailbox = first.site.mailboxes.all.values().next().expect("one");
+        let mailbox = first.site.mailboxes.all.values().next().expect("one mailbox");
         assert_eq!(mailbox.pin.as_deref(), Some("0815"));
         assert_eq!(first.ineffective, ["u.csv: ignored columns: Room"]);
         assert!(read(&first.blobs[&first.site.files["u.csv"]]).site == first.site);

@@ -79,7 +79,8 @@ pub(super) const WEBHOOK: &[WebhookKey] = &[
         "concurrency",
         "32",
         1..=128,
-        "requests at a time. Above 1, events are ordered per call, conversation or agent; otherwise all are in order",
+        "maximum concurrent requests. Above 1, events are ordered per call, conversation or agent; \
+         otherwise all are in order",
         |hook| &mut hook.concurrency,
     ).since(3),
 ];

@@ -49,7 +49,7 @@ pub(super) const OUTCOME: &[NameKey] = &[
 
 pub(super) const GUIDE: &[GuideKey] = &[
     GuideKey::manual("name", "\"order\"", "script name, referenced by `script` in queues").since(1).required(),
-    GuideKey::manual("client", "\"acme\"", "the only client that may use the script; shared by default").since(2),
+    GuideKey::manual("client", "\"acme\"", "restricts the script to this client; shared by default").since(2),
     GuideKey::custom(
         "steps",
         "[{id = \"hello\", say = \"Your number?\", choices = [{label = \"no\", go = \"hello\"}]}]",
@@ -386,11 +386,11 @@ mod tests {
 
     /// The FAQ entries as stored on each node.
     fn questions(read: &ParsedSite) -> Vec<FaqEntry> {
-        let file = read.site.workplace.questions.expect("there are some");
+        let file = read.site.workplace.questions.expect("FAQ file");
         let entries = serde_json::from_slice(&read.blobs[&file.blob]);
         let entries: Vec<FaqEntry> = entries.expect("a list");
         assert_eq!(file.count, entries.len() as u64);
-        assert!(read.site.blobs.contains_key(&file.blob), "nodes fetch it");
+        assert!(read.site.blobs.contains_key(&file.blob), "the FAQ blob is replicated");
         entries
     }
 

@@ -170,7 +170,7 @@ mod tests {
         let ids: Vec<String> = (10..32).map(|n| format!("x{n}")).collect();
         let known = ids.iter().map(|id| NameCandidate { id, name: None });
         let NameMatch::Several(several) = NameMatch::resolve("x", known) else {
-            panic!("all of them fit");
+            panic!("expected an ambiguous match");
         };
         let told = format_candidates(&several);
         assert!(told.ends_with("x19 and 12 more"), "{told}");

@@ -42,7 +42,7 @@ mod tests {
         assert!(new_reports(None, &first).is_some());
         assert!(new_reports(Some(&first), &first).is_none());
         let second = LiveQuality { rtcp_received: first.rtcp_sent, ..first };
-        let reports = new_reports(Some(&first), &second).expect("one is new");
+        let reports = new_reports(Some(&first), &second).expect("a new report");
         assert_eq!((reports.sent, reports.received), (None, second.rtcp_received));
     }
 }

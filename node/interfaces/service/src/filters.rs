@@ -193,7 +193,7 @@ mod tests {
         ] {
             assert_eq!(found(of, word).as_deref(), Ok(wanted), "{word}");
         }
-        let several = found(StatsGrouping::Agent, "amy").expect_err("two are called so");
+        let several = found(StatsGrouping::Agent, "amy").expect_err("two agents match");
         assert!(several.ends_with("Amy Lee (a1), Amy Wong (a2)"), "{several}");
         assert!(found(StatsGrouping::Agent, "Bob").is_err());
     }

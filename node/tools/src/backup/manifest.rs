@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn a_backup_is_whole_or_the_file_that_is_not_is_named() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let refused = |what: &str| {
             let fault = Manifest::verify(folder.path()).expect_err(what);
             (fault.code.into_owned(), fault.place.unwrap_or_default())
@@ -227,16 +227,16 @@ mod tests {
             std::fs::write(&path, text.replace(from, to)).expect("written");
         };
         put("\"index\": 7", "\"index\": 8");
-        assert!(refused("another index").1.ends_with(NAME));
+        assert!(refused("altered index").1.ends_with(NAME));
         put("\"format\": 1", "\"format\": 2");
-        assert_eq!(refused("a newer form").0, code::BACKUP_FORMAT);
+        assert_eq!(refused("newer format").0, code::BACKUP_FORMAT);
         std::fs::write(&path, &text[..text.len() / 2]).expect("written");
-        assert_eq!(refused("half a manifest").0, code::BACKUP_DAMAGED);
+        assert_eq!(refused("truncated manifest").0, code::BACKUP_DAMAGED);
     }
 
     #[test]
     fn newer_feature_level_and_path_outside_folder_are_refused() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let newer = Manifest { feature_level: FEATURE_LEVEL + 1, ..manifest() };
         newer.write(folder.path()).expect("written");
         let fault = Manifest::verify(folder.path()).expect_err("newer");
@@ -245,7 +245,7 @@ mod tests {
         foreign.files[0].path = "../rows".to_owned();
         std::fs::remove_file(folder.path().join(NAME)).expect("removed");
         foreign.write(folder.path()).expect("written");
-        let fault = Manifest::verify(folder.path()).expect_err("elsewhere");
+        let fault = Manifest::verify(folder.path()).expect_err("path outside the backup");
         assert_eq!(fault.code, code::BACKUP_DAMAGED);
     }
 }

@@ -47,11 +47,11 @@ mod tests {
     #[test]
     fn message_from_a_backup_has_all_its_passages() {
         let (backup, data) = (tempfile::tempdir(), tempfile::tempdir());
-        let (backup, data) = (backup.expect("a folder"), data.expect("a folder"));
+        let (backup, data) = (backup.expect("temp dir"), data.expect("temp dir"));
         let id = RecordingId(7);
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let key = vault.open_audio_key(id, &vault.new_audio_key(id));
-        let key = key.expect("its own");
+        let key = key.expect("key decrypts");
         let mut file = chunk::seal(&key, id, 1, 0, &[1; 600]);
         file.resize(chunk::BYTES, 0);
         file.extend(chunk::seal(&key, id, 2, 300, &[2; 200]));

@@ -381,19 +381,19 @@ mod tests {
 
     #[test]
     fn node_makes_way_if_it_has_never_run() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let text = "[node]\nid = 1\n[listen]\naddress = \"127.0.0.1\"\n";
         let file = folder.path().join("node.toml");
         let config = NodeConfig::parse(&file, text, std::iter::empty()).expect("valid");
-        bootstrap::init(&config, "lab").expect("founded");
-        prepare(&config.data).expect("it has nothing to lose");
-        assert!(contents(&config.data).expect("a folder").is_empty());
+        bootstrap::init(&config, "lab").expect("initialised");
+        prepare(&config.data).expect("an unused data directory is cleared");
+        assert!(contents(&config.data).expect("readable directory").is_empty());
 
-        bootstrap::init(&config, "lab").expect("founded again");
+        bootstrap::init(&config, "lab").expect("reinitialised");
         std::fs::create_dir(config.data.join("store")).expect("writable");
-        let refused = prepare(&config.data).expect_err("it has run");
+        let refused = prepare(&config.data).expect_err("the node has run");
         assert_eq!(refused.code, code::RESTORE_TARGET);
         assert!(refused.next.contains("mv "), "{refused}");
-        bootstrap::load(&config).expect("it is untouched");
+        bootstrap::load(&config).expect("the identity is intact");
     }
 }

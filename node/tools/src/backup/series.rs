@@ -76,17 +76,17 @@ mod tests {
 
     #[test]
     fn newest_backups_stay_and_other_folders_are_left_alone() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let make = |name: &str| std::fs::create_dir(folder.path().join(name)).expect("new");
+        let folder = tempfile::tempdir().expect("temp dir");
+        let make = |name: &str| std::fs::create_dir(folder.path().join(name)).expect("directory created");
         for day in 1..=4 {
             let now = Timestamp::from_second(day * 86_400).expect("a time");
-            std::fs::create_dir(backup_path(folder.path(), now)).expect("new");
+            std::fs::create_dir(backup_path(folder.path(), now)).expect("directory created");
         }
         make("1970-01-02T000000Z.partial-77");
         make("before-the-move");
         make("1971-01-01T000000Z");
         prune(folder.path(), 2, &folder.path().join("1970-01-05T000000Z")).expect("removed");
-        let left = std::fs::read_dir(folder.path()).expect("a folder").flatten();
+        let left = std::fs::read_dir(folder.path()).expect("readable directory").flatten();
         let mut left: Vec<_> = left.map(|entry| entry.file_name()).collect();
         left.sort();
         let wanted = ["1970-01-04T000000Z", "1970-01-05T000000Z", "before-the-move"];

@@ -152,13 +152,13 @@ mod tests {
             answers: None,
             client: None,
         };
-        let key = old.open_audio_key(id, &row.key).expect("its own");
+        let key = old.open_audio_key(id, &row.key).expect("key decrypts");
         let sealed = key.seal(b"place", b"sound");
         let restored = |old: Option<&SealKey>| {
             let row = sounds().rewrite_recording(&new, old, encode_row(&row));
             let row = decode_row::<RecordingRow>(&row).expect("a recording");
-            assert!(row.is_held && row.copies.is_empty(), "nobody has it yet");
-            assert_eq!(row.samples, 9, "there was sound");
+            assert!(row.is_held && row.copies.is_empty(), "no replica yet");
+            assert_eq!(row.samples, 9, "the sample count is preserved");
             let key = new.open_audio_key(id, &row.key)?;
             key.open(b"place", &sealed)
         };

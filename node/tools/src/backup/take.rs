@@ -518,7 +518,7 @@ mod tests {
 
     /// Appends a frame in the node's wire format.
     fn send(sent: &mut Vec<u8>, kind: BackupFrameKind, content: &[u8]) {
-        let length = u32::try_from(content.len()).expect("it is short");
+        let length = u32::try_from(content.len()).expect("length fits in u32");
         sent.push(kind as u8);
         sent.extend(length.to_be_bytes());
         sent.extend(content);
@@ -526,7 +526,7 @@ mod tests {
 
     #[tokio::test]
     async fn message_without_sound_gets_no_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let head = BackupHeader {
             cluster: String::new(),
             name: String::new(),
@@ -554,7 +554,7 @@ mod tests {
         let end = serde_json::to_vec(&end).expect("JSON");
         send(&mut sent, BackupFrameKind::End, &end);
         let written = write_frames(&mut sent.as_slice(), folder.path()).await;
-        let (manifest, left_out) = written.expect("it is whole");
+        let (manifest, left_out) = written.expect("complete stream");
         let messages = manifest.voicemails();
         let messages: Vec<_> = messages.map(|one| (one.path.as_str(), one.bytes)).collect();
         let path = format!("messages/{}", RecordingId(8));

@@ -308,7 +308,7 @@ mod tests {
     fn written(desk: &Desk, is_full: bool, chance: u32) -> (String, Option<CaseRequest>) {
         match clerk().end_of(desk, is_full, chance) {
             Some(Action::EndTalk { outcome, case, .. }) => {
-                (outcome.expect("there always is one"), case.map(|case| *case))
+                (outcome.expect("outcome is set"), case.map(|case| *case))
             }
             other => panic!("{other:?}"),
         }
@@ -318,7 +318,7 @@ mod tests {
     fn anna_complains_until_she_is_called_back_tomorrow() {
         for chance in 0..100 {
             let (outcome, case) = written(&desk(ANNA, &[]), true, chance);
-            let case = case.expect("her complaint is always taken");
+            let case = case.expect("her complaint is always opened");
             assert_eq!((outcome.as_str(), case.subject.as_deref()), ("complaint", Some("Leaking")));
             assert_eq!(case.call_back.as_deref(), Some("1 day"));
             assert_eq!(case.fields["product"].as_deref(), Some("WM-7"));

@@ -66,7 +66,7 @@ impl Exchange {
     }
 
     pub(super) fn first_api(&self) -> &DemoClient {
-        self.apis.first().expect("a demonstration has at least one node")
+        self.apis.first().expect("the demo has at least one node")
     }
 
     pub(super) fn apis(&self) -> Vec<DemoClient> {
@@ -253,10 +253,10 @@ mod tests {
 
     #[test]
     fn the_first_node_founds_once() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
-        let founded = first_identity(&folder).expect("founded");
-        let again = first_identity(&folder).expect("known");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
+        let founded = first_identity(&folder).expect("initialised");
+        let again = first_identity(&folder).expect("loaded");
         assert_eq!((founded.node, founded.cluster), (1, again.cluster));
         assert!(is_member(&folder.data_dir(1)) && !is_member(&folder.data_dir(2)));
     }

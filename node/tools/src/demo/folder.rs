@@ -272,10 +272,10 @@ mod tests {
 
     #[test]
     fn somebody_elses_folder_is_refused_and_untouched() {
-        let dir = tempfile::tempdir().expect("folder");
+        let dir = tempfile::tempdir().expect("temp dir");
         fs::write(dir.path().join("thesis.txt"), "years of work").expect("write");
         for fresh in [false, true] {
-            let fault = DemoDir::open(dir.path(), 3, fresh).expect_err("not ours");
+            let fault = DemoDir::open(dir.path(), 3, fresh).expect_err("not a demo directory");
             assert_eq!(fault.code, code::DEMO_FOLDER);
             assert!(fault.to_string().contains("thesis.txt"), "{fault}");
         }
@@ -284,19 +284,19 @@ mod tests {
 
     #[test]
     fn one_demonstration_at_a_time_uses_a_folder() {
-        let dir = tempfile::tempdir().expect("folder");
+        let dir = tempfile::tempdir().expect("temp dir");
         let path = dir.path().join("demo");
-        let first = DemoDir::open(&path, 3, false).expect("new");
+        let first = DemoDir::open(&path, 3, false).expect("demo directory");
         let fault = DemoDir::open(&path, 3, false).expect_err("in use");
         assert!(fault.to_string().contains("another demo is"));
         drop(first);
-        DemoDir::open(&path, 3, false).expect("free again");
+        DemoDir::open(&path, 3, false).expect("lock released");
     }
 
     #[test]
     fn starting_over_removes_our_names_only() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         for number in folder.node_numbers() {
             folder.write_node_file(number).expect("written");
         }
@@ -313,22 +313,22 @@ mod tests {
 
     #[test]
     fn the_number_of_nodes_is_kept() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         folder.write_node_file(3).expect("written");
         drop(folder);
-        let fault = DemoDir::open(dir.path(), 1, false).expect_err("made for three");
+        let fault = DemoDir::open(dir.path(), 1, false).expect_err("created for three nodes");
         assert!(fault.to_string().contains("--nodes 3"), "{fault}");
-        DemoDir::open(dir.path(), 1, true).expect("starting over");
+        DemoDir::open(dir.path(), 1, true).expect("fresh start");
     }
 
     #[test]
     fn passwords_are_for_the_owner_only() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         fs::write(folder.phones_file(), "old").expect("write");
         folder.write_passwords(&BTreeMap::new()).expect("written");
-        let mode = fs::metadata(folder.phones_file()).expect("there").permissions();
+        let mode = fs::metadata(folder.phones_file()).expect("file exists").permissions();
         assert_eq!(mode.mode() & 0o777, 0o600);
         let text = fs::read_to_string(folder.phones_file()).expect("read");
         assert_eq!(text, "extension,password\n");

@@ -140,7 +140,7 @@ mod tests {
             asked.truncate(length);
             String::from_utf8(asked).expect("text")
         });
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("admin.token");
         std::fs::write(&file, "secret\n").expect("written");
         let api = DemoClient::new(address, &file);

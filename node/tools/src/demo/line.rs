@@ -90,7 +90,7 @@ impl Line {
                 Ok(Err(error)) => {
                     tracing::debug!(extension = self.spec.extension, %error, "registration failed");
                 }
-                Err(_) => tracing::debug!(extension = self.spec.extension, "no answer"),
+                Err(_) => tracing::debug!(extension = self.spec.extension, "registration timed out"),
             }
             if !self.move_on().await {
                 return false;
@@ -313,7 +313,7 @@ pub(super) fn open_phone(
     server: usize,
 ) -> Result<(Phone, mpsc::Receiver<IncomingInvite>), PhoneError> {
     let server = spec.servers.get(server).or(spec.servers.first());
-    let server = server.expect("lines are made only where there are service addresses");
+    let server = server.expect("a line has at least one service address");
     Phone::start(PhoneConfig {
         ip: spec.ip,
         port: PORT,

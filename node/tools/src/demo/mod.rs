@@ -293,8 +293,8 @@ mod tests {
 
     #[test]
     fn the_ready_line_is_the_promised_one() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 2, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 2, false).expect("demo directory");
         let urls = ["http://127.0.0.1:8080".to_owned(), "http://127.0.0.2:8080".to_owned()];
         let sample = DemoSite::sample().expect("valid");
         let line = ready_line(&folder, &urls, &service_addresses(&sample)[..2]);
@@ -310,8 +310,8 @@ mod tests {
 
     #[test]
     fn the_first_files_are_named_with_their_purpose() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         let text = files_text(&folder);
         let lines: Vec<&str> = text.lines().collect();
         let [phones, token] = lines[..] else {
@@ -326,7 +326,7 @@ mod tests {
         let parse = |words: &[&str]| Words::try_parse_from([&["demo"], words].concat());
         let options = parse(&["--dir", "d"]).expect("valid").options;
         assert_eq!((options.nodes, options.headless, options.fresh), (3, false, false));
-        assert_eq!(parse(&[]).expect("no word is needed").options.dir, None);
+        assert_eq!(parse(&[]).expect("no argument is required").options.dir, None);
         assert!(parse(&["--dir", "d", "--nodes", "0"]).is_err());
         assert!(parse(&["--dir", "d", "--nodes", "6"]).is_err());
     }
@@ -345,7 +345,7 @@ mod tests {
         assert_eq!(found("", "/srv/amy").ok(), Some(in_home));
         let in_state = "/srv/state/strowger/demo".to_owned();
         assert_eq!(found("/srv/state", "").ok(), Some(in_state));
-        let refused = found("", "").expect_err("there is no place for it");
+        let refused = found("", "").expect_err("no home directory");
         assert!(refused.next.contains("--dir"), "{refused}");
     }
 }

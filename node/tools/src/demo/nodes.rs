@@ -249,8 +249,8 @@ mod tests {
 
     #[test]
     fn a_number_used_again_by_another_program_is_not_a_node() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 1, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 1, false).expect("demo directory");
         folder.write_node_file(1).expect("written");
         // This test process is running, but is not a node.
         write_atomic(&folder.pid_file(1), std::process::id().to_string().as_bytes(), 0o644).expect("written");
@@ -271,7 +271,7 @@ mod tests {
             .expect("a shell");
         // A new process briefly has an empty command line in `/proc`.
         let line = format!("/proc/{}/cmdline", child.id());
-        while fs::read(&line).expect("it runs").is_empty() {
+        while fs::read(&line).expect("the process is running").is_empty() {
             std::thread::yield_now();
         }
         let pid = child.id().to_string();
@@ -281,8 +281,8 @@ mod tests {
 
     #[tokio::test]
     async fn node_in_pid_file_is_ended_even_if_restarted_by_hand() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 1, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 1, false).expect("demo directory");
         folder.write_node_file(1).expect("written");
         let mut child = pretender(&folder, "read forever");
         // Keep stdin open, or the shell would exit on EOF.
@@ -300,14 +300,14 @@ mod tests {
     fn a_taken_address_is_named() {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("bind");
         let address = socket.local_addr().expect("bound");
-        let fault = free_udp(address).expect_err("taken");
+        let fault = free_udp(address).expect_err("address in use");
         assert_eq!(fault.code, code::BIND);
         assert!(fault.to_string().contains(&address.to_string()), "{fault}");
     }
 
     #[test]
     fn a_pid_file_is_renewed_only_where_there_is_one() {
-        let dir = tempfile::tempdir().expect("folder");
+        let dir = tempfile::tempdir().expect("temp dir");
         let node_file = dir.path().join("node.toml");
         update_pid_file(&node_file);
         assert!(!dir.path().join("pid").exists());

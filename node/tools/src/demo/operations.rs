@@ -36,7 +36,7 @@ pub(super) async fn run(api: DemoClient) {
     let seeding = async {
         // The console may own the terminal by now, and the user may have killed this node.
         if is_new && let Err(error) = seed(&api).await {
-            tracing::debug!(%error, "cannot fill the operational lists");
+            tracing::debug!(%error, "cannot seed the operational data");
         }
     };
     tokio::join!(receiving, seeding, dismiss_rejected_email(&api));

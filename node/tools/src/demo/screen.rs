@@ -119,8 +119,8 @@ mod tests {
 
     #[test]
     fn guide_names_server_account_and_numbers() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         let site = DemoSite::sample().expect("valid");
         let sip = ["127.0.0.1:5060".parse().expect("an address")];
         let text = guide_text(&folder, &sip, &site, ["1001", "1010"].into_iter());

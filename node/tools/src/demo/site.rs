@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn a_site_of_ones_own_brings_its_files() {
-        let dir = tempfile::tempdir().expect("folder");
+        let dir = tempfile::tempdir().expect("temp dir");
         let text = SAMPLE.replace("\"hello.wav\"", "\"sounds/hi.wav\"");
         let path = dir.path().join("own.toml");
         fs::write(&path, &text).expect("write");
@@ -248,16 +248,16 @@ mod tests {
         let fault = DemoSite::load(&path).expect_err("hi.wav is missing");
         assert!(fault.to_string().contains("sounds/hi.wav"), "{fault}");
         assert!(fault.to_string().contains("own.toml:"), "{fault}");
-        fs::create_dir(dir.path().join("sounds")).expect("folder");
+        fs::create_dir(dir.path().join("sounds")).expect("directory created");
         fs::write(dir.path().join("sounds/hi.wav"), SAMPLE_SOUNDS[0].1).expect("write");
-        let whole = DemoSite::load(&path).expect("whole");
+        let whole = DemoSite::load(&path).expect("all files present");
         assert_eq!(whole.attachments.len(), SAMPLE_SOUNDS.len() + 2);
     }
 
     #[test]
     fn only_plain_paths_are_kept_in_the_folder() {
-        let dir = tempfile::tempdir().expect("folder");
-        let folder = DemoDir::open(dir.path(), 3, false).expect("new");
+        let dir = tempfile::tempdir().expect("temp dir");
+        let folder = DemoDir::open(dir.path(), 3, false).expect("demo directory");
         let kept = |name| kept_as(&folder, name).is_some();
         assert!(kept("hello.wav") && kept("sounds/hello.wav"));
         for elsewhere in ["../hello.wav", "/tmp/x.wav", "phones.csv", "admin.token.nodes", "demo.lock", "n1/data/x", ""]

@@ -182,7 +182,7 @@ mod tests {
     fn only_the_sample_site_has_a_town() {
         let (company, servers) = (Company::generate(), [SocketAddr::from(([127, 0, 0, 1], 5_060))]);
         let sample = DemoSite::sample().expect("valid");
-        let town = SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk is there");
+        let town = SimulatedPstn::for_site(&sample, &company, &servers).expect("the trunk exists");
         assert_eq!((town.queues.len(), town.numbers.len()), (1, 120));
         assert!(town.numbers.contains(town.first.as_ref().expect("Anna")));
         let spec = town.spec("+493023125100".to_owned());

@@ -131,7 +131,7 @@ mod tests {
         let mut buffer = [0u8; 512];
         let mut sequences = Vec::new();
         for _ in 0..3 {
-            let (length, _) = ear.recv_from(&mut buffer).await.expect("heard");
+            let (length, _) = ear.recv_from(&mut buffer).await.expect("packet received");
             assert_eq!((length, buffer[0], buffer[1] & 0x7f), (172, 0x80, 0));
             sequences.push(u16::from_be_bytes([buffer[2], buffer[3]]));
         }

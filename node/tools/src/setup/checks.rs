@@ -218,7 +218,7 @@ mod tests {
         let text = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
         let config = NodeConfig::parse(Path::new("node.toml"), text, std::iter::empty());
         let config = config.expect("valid");
-        let nobody = Owner::from_name("65534:65534").expect("numbers");
+        let nobody = Owner::from_name("65534:65534").expect("numeric ids");
         let check = rights(&config, None, Some(nobody));
         assert_eq!(check.outcome, Outcome::Warning, "{check}");
         let unit = "[Service]\nAmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW\n";

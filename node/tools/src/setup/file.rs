@@ -258,7 +258,7 @@ mod tests {
         let page = include_str!("../../../../docs/reference/node-file.md");
         assert!(
             page.contains(TEMPLATE),
-            "docs/reference/node-file.md shows another text than node/tools/src/setup/node.toml"
+            "docs/reference/node-file.md differs from node/tools/src/setup/node.toml"
         );
     }
 

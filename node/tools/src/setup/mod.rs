@@ -126,11 +126,11 @@ mod tests {
 
     #[test]
     fn one_command_founds_a_node_without_a_node_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("new/node.toml");
-        init(&options(&file), "lab").expect("founded");
+        init(&options(&file), "lab").expect("initialised");
         let config = NodeConfig::load(&file).expect("valid");
-        let (identity, _) = bootstrap::load(&config).expect("it has an identity");
+        let (identity, _) = bootstrap::load(&config).expect("identity exists");
         assert_eq!((identity.node, config.id), (1, 1));
         let kept = init(&options(&file), "lab").expect_err("--address is for a new file");
         assert_eq!(kept.code, "SW0110", "{kept}");
@@ -140,25 +140,25 @@ mod tests {
 
     #[test]
     fn failed_command_leaves_no_node_file() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("node.toml");
         let refused = join(&options(&file), "not-a-token", false).expect_err("no token");
         assert_eq!(refused.code, "SW0430", "{refused}");
         assert!(!file.exists());
         let nobody = SetupOptions { user: Some("no such user".to_owned()), ..options(&file) };
-        init(&nobody, "lab").expect_err("there is no such user");
+        init(&nobody, "lab").expect_err("unknown user");
         assert!(!file.exists());
         assert!(!folder.path().join("data/identity").exists());
     }
 
     #[test]
     fn address_of_another_machine_is_refused() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("node.toml");
         let elsewhere = SetupOptions { address: Some([203, 0, 113, 7].into()), ..options(&file) };
-        let founding = init(&elsewhere, "lab").expect_err("it could not start");
+        let founding = init(&elsewhere, "lab").expect_err("non-local address");
         // The address is checked first, so that the token is not consumed.
-        let joining = join(&elsewhere, "not-a-token", false).expect_err("it could not start");
+        let joining = join(&elsewhere, "not-a-token", false).expect_err("non-local address");
         for refused in [founding, joining] {
             assert_eq!(refused.code, "SW0107", "{refused}");
             assert!(refused.what.contains("203.0.113.7"), "{refused}");

@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn same_command_moves_each_node_to_its_own_address() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let pairs = ["192.0.2.11=198.51.100.11", "192.0.2.12=198.51.100.12"];
         let full = include_str!("node.toml").replace("192.0.2.11", "192.0.2.12");
         let short = "[node]\nid = 1\n\n[listen]\naddress = \"192.0.2.11\"\n".to_owned();
@@ -146,7 +146,7 @@ mod tests {
                 assert_eq!(config.moved.len(), 2);
             }
             let others = options(file.clone(), &["203.0.113.1=203.0.113.2"]);
-            let refused = relocate(&others).expect_err("this node is not named");
+            let refused = relocate(&others).expect_err("this node is not listed");
             assert!(refused.what.contains(wanted), "{refused}");
         }
         assert!(pair("192.0.2.11").is_err());
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn wrong_new_addresses_are_refused_or_put_right() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("node.toml");
         let text = "[node]\nid = 1\n\n[listen]\naddress = \"192.0.2.11\"\n";
         std::fs::write(&file, text).expect("written");
@@ -178,7 +178,7 @@ mod tests {
     /// Peers still know this host by its original address, whatever was mistyped.
     #[test]
     fn a_mistyped_address_may_stand_for_the_old_one() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("node.toml");
         let text = "[node]\nid = 1\n\n[listen]\naddress = \"192.0.2.11\"\n";
         std::fs::write(&file, text).expect("written");
@@ -202,13 +202,13 @@ mod tests {
     #[test]
     fn a_new_address_that_the_machine_lacks_is_told() {
         assert_eq!(absence([127, 0, 0, 1].into()), None);
-        let warning = absence([203, 0, 113, 7].into()).expect("it is of another machine");
+        let warning = absence([203, 0, 113, 7].into()).expect("non-local address");
         assert!(warning.contains("203.0.113.7 is not a local"), "{warning}");
     }
 
     #[test]
     fn a_file_with_lines_of_another_form_is_left_alone() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let file = folder.path().join("node.toml");
         for text in [
             "node.id = 1\nlisten.address = \"192.0.2.11\"\n",
@@ -216,9 +216,9 @@ mod tests {
         ] {
             std::fs::write(&file, text).expect("written");
             let refused = relocate(&options(file.clone(), &["192.0.2.11=192.0.2.12"]));
-            let refused = refused.expect_err("it has no such lines");
+            let refused = refused.expect_err("unrecognised layout");
             assert_eq!(refused.code, code::NODE_FILE_VALUE, "{refused}");
-            assert_eq!(std::fs::read_to_string(&file).expect("there"), text);
+            assert_eq!(std::fs::read_to_string(&file).expect("readable file"), text);
         }
     }
 }

@@ -388,7 +388,7 @@ auth = "ip"
         }
         let own = site.numbers["4008"].clone();
         site.numbers.insert("4009#".to_owned(), own);
-        assert_eq!(found(&site, "4009%23"), "4009#", "a number of the site");
+        assert_eq!(found(&site, "4009%23"), "4009#", "a site number keeps its `#`");
     }
 
     #[test]
@@ -422,7 +422,7 @@ auth = "ip"
             let known = external_numbers(site, &Caller::from_extension("1001".into()));
             known.iter().map(ToString::to_string).collect()
         };
-        assert!(numbers(&site).is_empty(), "1001 means nobody outside");
+        assert!(numbers(&site).is_empty(), "1001 is not an external number");
         let trunk = site.trunks.values_mut().next().expect("the trunk");
         trunk.caller_id = CallerId::Own { strip: 0, prepend: "+493055".to_owned() };
         assert_eq!(numbers(&site), ["+4930551001"]);
@@ -467,7 +467,7 @@ auth = "ip"
         let uri = Uri::parse("sip:+4930555001@192.0.2.1").expect("a URI");
         let dialled = Subscriber::from_uri(&uri).expect("a number");
         let by_carrier = Directory::from_site(&nine).resolve_internal(&nine, &dialled);
-        assert_eq!(by_carrier, "+4930555001", "nobody outside dials the 9");
+        assert_eq!(by_carrier, "+4930555001", "inbound calls get no access code");
         // A misdialled extension does not become an outbound call.
         assert_eq!(found(&nine, "100234"), "100234");
     }

@@ -219,9 +219,9 @@ fn sounds() -> Sounds {
 
 /// Measures our engine: percent of a core per call, packet loss, and refused calls.
 fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Missed), u64) {
-    let (engine, events) = Engine::start(EngineConfig::default()).expect("starts");
+    let (engine, events) = Engine::start(EngineConfig::default()).expect("engine starts");
     let keys = answer_keys(&engine, events);
-    let (recorder, passages) = Recorder::start(&engine).expect("starts");
+    let (recorder, passages) = Recorder::start(&engine).expect("recorder starts");
     let taker = std::thread::spawn(move || while passages.recv().is_some() {});
     let mut phones = Phones::new();
     let mut lines: Vec<Line> = Vec::new();
@@ -236,16 +236,16 @@ fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Miss
             continue;
         }
         let legs = open_legs(&engine, &phones, case.codecs, sounds, &mut lines);
-        (case.connect)(&engine, &recorder, &legs).expect("connects");
+        (case.connect)(&engine, &recorder, &legs).expect("legs are connected");
     }
     let used = || processor_time("self", "media-");
     let found = measure(phones, &lines, calls - refused, time, used);
     drop(recorder);
     engine.stop();
-    taker.join().expect("took all passages");
-    let keys = keys.join().expect("took all events");
+    taker.join().expect("recording thread finishes");
+    let keys = keys.join().expect("event thread finishes");
     let are_pressed = case.is_menu() && time >= KEYS_PRESSED;
-    assert!(!are_pressed || keys >= calls, "{keys} keys of {calls}");
+    assert!(!are_pressed || keys >= calls, "{keys} digits from {calls} callers");
     (found, refused)
 }
 
@@ -259,9 +259,9 @@ fn open_legs(
 ) -> Vec<LegKey> {
     let open = |codec: &Codec| {
         let leg = LegKey(lines.len() as u128);
-        let opened = engine.open(leg, SERVICE).expect("opens");
+        let opened = engine.open(leg, SERVICE).expect("leg opens");
         let media = LegMedia::new(phones.address(), *codec);
-        engine.configure(leg, media).expect("configures");
+        engine.configure(leg, media).expect("leg is configured");
         lines.push(Line {
             to: SocketAddr::new(SERVICE, opened.rtp_port),
             codec: *codec,

@@ -4,7 +4,7 @@
 //! including system calls; the phones run on other threads. Tunable with `STROWGER_BENCH_CALLS` (200) and
 //! `STROWGER_BENCH_SECONDS` (10). Without `--bench`, as under `cargo test`, it only does a short smoke run.
 
-#[allow(dead_code, reason = "the other bench shows gaps too")]
+#[allow(dead_code, reason = "only the other benchmark reports gaps")]
 mod load;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

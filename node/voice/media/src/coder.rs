@@ -252,10 +252,10 @@ mod tests {
             }
             let heard = &heard[800..];
             let level = amplitude(heard, hz);
-            assert!((9_700.0..10_300.0).contains(&level), "{hz} Hz has {level}");
+            assert!((9_700.0..10_300.0).contains(&level), "{hz} Hz has amplitude {level}");
             let power: f64 = heard.iter().map(|one| f64::from(*one).powi(2)).sum();
             let share = level * level / 2.0 * heard.len() as f64 / power;
-            assert!(share > 0.995, "{hz} Hz is {share} of what is heard");
+            assert!(share > 0.995, "{hz} Hz is {share} of the received power");
         }
     }
 

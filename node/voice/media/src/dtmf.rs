@@ -165,7 +165,7 @@ mod tests {
     fn what_is_sent_is_heard_digit_by_digit() {
         let mut sender = DigitSender::default();
         for (digit, ms) in ["1", "1", "#"].iter().zip([10, 100, 99_999]) {
-            let digit = digit.chars().next().and_then(Digit::from_char).expect("a key");
+            let digit = digit.chars().next().and_then(Digit::from_char).expect("valid digit");
             assert!(sender.push(digit, ms));
         }
         let now = Instant::now();
@@ -182,7 +182,7 @@ mod tests {
         let wanted: Vec<_> = [key('1', 40), key('1', 100), key('#', 8_000)].into_iter().flatten().collect();
         assert_eq!((received, ends), (wanted, 9));
         assert!(!sender.is_busy());
-        let one = Digit::from_event(1).expect("a key");
+        let one = Digit::from_event(1).expect("valid digit");
         assert_eq!((0..100).filter(|_| sender.push(one, 50)).count(), limits::DIGIT_QUEUE);
     }
 }

@@ -687,10 +687,10 @@ mod tests {
         let mut used = [false; 4];
         for call in (0..1_000).map(|index| Some(index << 16)) {
             let legs = [LegKey(1), LegKey(2)].map(|key| NewLeg { key, call });
-            let [one, other] = legs.map(|leg| directory.place(leg).expect("there is room"));
+            let [one, other] = legs.map(|leg| directory.place(leg).expect("spare capacity"));
             assert_eq!(one, other);
             used[one] = true;
         }
-        assert_eq!(used, [true, true, true, false], "the last one is full");
+        assert_eq!(used, [true, true, true, false], "the last worker is full");
     }
 }

@@ -152,7 +152,7 @@ mod tests {
         let ours = |law| bytes.iter().map(|b| decode(law, *b)).collect::<Vec<_>>();
         let theirs = |decoder: &mut dyn Decoder| {
             let mut linear = vec![0; bytes.len()];
-            decoder.decode_into(&bytes, &mut linear).expect("as many samples as bytes");
+            decoder.decode_into(&bytes, &mut linear).expect("one sample per byte");
             linear
         };
         assert_eq!(theirs(&mut PcmuDecoder::new()), ours(Law::Mu));

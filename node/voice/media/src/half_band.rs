@@ -83,9 +83,9 @@ mod tests {
             let wide = sound.iter().flat_map(|sample| doubler.upsample(*sample));
             let wide: Vec<i16> = wide.collect();
             let kept = amplitude(&wide, hz, 16_000.0);
-            assert!((9_700.0..10_300.0).contains(&kept), "{hz} Hz has {kept}");
+            assert!((9_700.0..10_300.0).contains(&kept), "{hz} Hz has amplitude {kept}");
             let mirrored = amplitude(&wide, 8_000.0 - hz, 16_000.0);
-            assert!(mirrored < 250.0, "{hz} Hz has a mirror of {mirrored}");
+            assert!(mirrored < 250.0, "{hz} Hz has an image of amplitude {mirrored}");
         }
     }
 
@@ -100,7 +100,7 @@ mod tests {
             let narrow: Vec<i16> = pairs.map(|pair| halver.downsample([pair[0], pair[1]])).collect();
             let heard = f64::min(hz, 8_000.0 - hz);
             let kept = amplitude(&narrow, heard, 8_000.0);
-            assert!(wanted.contains(&kept), "{hz} Hz has {kept}");
+            assert!(wanted.contains(&kept), "{hz} Hz has amplitude {kept}");
         }
     }
 }

@@ -279,7 +279,7 @@ mod tests {
 
     /// A digit's tone followed by 60 ms of silence.
     fn press(key: char, ms: u32) -> Vec<i16> {
-        let digit = Digit::from_char(key).expect("a key");
+        let digit = Digit::from_char(key).expect("valid digit");
         let length = ms * PER_MS;
         let mut bytes = vec![0; usize::try_from(length + 60 * PER_MS).expect("short")];
         write_tone(digit, 0, length, &mut Encoder::new(Codec::Pcmu), &mut bytes);
@@ -307,12 +307,12 @@ mod tests {
         for (what, parts) in [
             ("one frequency", vec![(row, 8_000.0)]),
             ("too quiet", vec![(row, 200.0), (column, 200.0)]),
-            ("much twisted", vec![(row, 1_000.0), (column, 8_000.0)]),
-            ("beside the frequency", vec![(805.0, 8_000.0), (column, 8_000.0)]),
-            ("with something else", vec![(row, 4_000.0), (column, 4_000.0), (400.0, 6_000.0)]),
+            ("excessive twist", vec![(row, 1_000.0), (column, 8_000.0)]),
+            ("off frequency", vec![(805.0, 8_000.0), (column, 8_000.0)]),
+            ("with a third tone", vec![(row, 4_000.0), (column, 4_000.0), (400.0, 6_000.0)]),
             ("ringing", vec![(425.0, 9_000.0)]),
             (
-                "a voice at 154 Hz, with parts near 770 and 1,209 Hz",
+                "a voice at 154 Hz, with harmonics near 770 and 1,209 Hz",
                 (1..=10_u8).map(|n| (f32::from(n) * 154.0, 2_000.0)).collect(),
             ),
         ] {
@@ -332,13 +332,13 @@ mod tests {
         let mut heard_ms = 0;
         for language in ["en", "zh"] {
             let words = std::fs::read_dir(format!("{folder}/{language}"));
-            for word in words.expect("the words of announcements") {
-                let path = word.expect("a file").path();
+            for word in words.expect("prompt directory") {
+                let path = word.expect("directory entry").path();
                 if path.extension().is_none_or(|ending| ending != "wav") {
                     continue;
                 }
-                let bytes = std::fs::read(&path).expect("a file that can be read");
-                let clip = Clip::from_wav(&bytes).expect("a sound");
+                let bytes = std::fs::read(&path).expect("readable file");
+                let clip = Clip::from_wav(&bytes).expect("valid WAV");
                 heard_ms += clip.duration_ms();
                 let pcm = [clip.pcm(), &[0; 400]].concat();
                 assert_eq!(heard(&pcm), [], "{}", path.display());

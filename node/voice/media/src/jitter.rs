@@ -306,7 +306,7 @@ mod tests {
     /// The largest step from one sample to the next.
     fn steepest(sound: &[i16]) -> u16 {
         let steps = sound.windows(2).map(|pair| pair[0].abs_diff(pair[1]));
-        steps.max().expect("some sound")
+        steps.max().expect("samples")
     }
 
     /// The indices at which two signals differ.

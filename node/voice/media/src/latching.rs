@@ -284,7 +284,7 @@ mod tests {
     #[test]
     fn third_host_is_never_accepted_even_if_the_phone_is_silent() {
         for reach in [AllowedHosts::Described, AllowedHosts::Signalling, AllowedHosts::Unconfirmed] {
-            for remote in [at(1, 7), at(9, 7), "192.168.1.5:4000".parse().expect("one")] {
+            for remote in [at(1, 7), at(9, 7), "192.168.1.5:4000".parse().expect("valid address")] {
                 let mut pin = pin(remote, reach);
                 assert_eq!(judge(&mut pin, at(66, 7), 1_000), LatchVerdict::Foreign);
                 assert_ne!(pin.target(), Some(at(66, 7)));
@@ -302,13 +302,13 @@ mod tests {
         judge(&mut elsewhere, at(9, 7), 1);
         assert!(!elsewhere.is_target_unverified());
         elsewhere.apply_sdp(&media(at(9, 8), AllowedHosts::Claimed));
-        assert!(!elsewhere.is_target_unverified(), "it only has another port");
+        assert!(!elsewhere.is_target_unverified(), "only the port changed");
         elsewhere.apply_sdp(&media(at(66, 7), AllowedHosts::Claimed));
-        assert!(elsewhere.is_target_unverified(), "it names another host now");
+        assert!(elsewhere.is_target_unverified(), "the SDP host changed");
         elsewhere.on_rtcp(at(9, 7).ip());
-        assert!(elsewhere.is_target_unverified(), "another one reports");
+        assert!(elsewhere.is_target_unverified(), "RTCP from another host");
         elsewhere.on_rtcp(at(66, 8).ip());
-        assert!(!elsewhere.is_target_unverified(), "it only listens");
+        assert!(!elsewhere.is_target_unverified(), "RTCP verifies a receive-only host");
     }
 
     #[test]
@@ -318,14 +318,14 @@ mod tests {
         taken_over.apply_sdp(&goes_on(at(9, 7)));
         assert!(!taken_over.is_target_unverified());
         taken_over.apply_sdp(&goes_on(at(66, 7)));
-        assert!(taken_over.is_target_unverified(), "it names another host now");
+        assert!(taken_over.is_target_unverified(), "the SDP host changed");
     }
 
     #[test]
     fn port_behind_a_nat_is_learnt_by_five_packets_in_a_row() {
-        let mut pin = pin("192.168.1.5:4000".parse().expect("one"), AllowedHosts::Described);
+        let mut pin = pin("192.168.1.5:4000".parse().expect("valid address"), AllowedHosts::Described);
         assert_eq!(judge(&mut pin, at(1, 2), 4), LatchVerdict::Wait);
-        assert_eq!(judge(&mut pin, at(1, 3), 1), LatchVerdict::Wait, "counts anew");
+        assert_eq!(judge(&mut pin, at(1, 3), 1), LatchVerdict::Wait, "the count restarts");
         assert_eq!(judge(&mut pin, at(1, 2), 4), LatchVerdict::Wait);
         assert_eq!(judge(&mut pin, at(1, 2), 1), LatchVerdict::Pinned);
         assert_eq!(pin.target(), Some(at(1, 2)));
@@ -412,7 +412,7 @@ mod tests {
         pin.enable_ice();
         let browser = LegMedia { remote: None, ..media(at(1, 1), AllowedHosts::Claimed) };
         assert!(!pin.apply_sdp(&browser));
-        assert!(!pin.is_target_unverified(), "it proves where it is");
+        assert!(!pin.is_target_unverified(), "ICE verifies the address");
         // After a failover, media arrives before any check.
         assert!(pin.is_allowed_source(at(8, 1)));
         assert_eq!(judge(&mut pin, at(8, 1), 1), LatchVerdict::Pinned);
@@ -431,7 +431,7 @@ mod tests {
     #[test]
     fn ipv4_source_is_known_through_a_socket_of_ipv6() {
         let mut pin = pin(at(1, 1), AllowedHosts::Signalling);
-        let mapped = "[::ffff:192.0.2.1]:1".parse().expect("one");
+        let mapped = "[::ffff:192.0.2.1]:1".parse().expect("valid address");
         assert_eq!(judge(&mut pin, mapped, 1), LatchVerdict::Pinned);
         assert_eq!(judge(&mut pin, at(1, 1), 1), LatchVerdict::Accept);
     }

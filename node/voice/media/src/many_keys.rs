@@ -59,7 +59,7 @@ fn presses(dice: &mut Dice, count: usize, shortest_ms: u32) -> Vec<Press> {
         }
         let event = u8::try_from(code).expect("below 16");
         Press {
-            digit: Digit::from_event(event).expect("a key"),
+            digit: Digit::from_event(event).expect("valid digit"),
             ms: shortest_ms + dice.below(100),
             pause_ms: shortest_ms + dice.below(100),
         }
@@ -86,7 +86,7 @@ fn events_of(presses: &[Press]) -> Vec<Sent> {
     // Timestamp and sequence number both wrap during the test.
     let mut clock = u32::MAX - 1_000_000;
     let mut send = |timestamp: u32, event: Option<[u8; 4]>| {
-        let number = u32::try_from(packets.len()).expect("some hundred thousand");
+        let number = u32::try_from(packets.len()).expect("fits in u32");
         packets.push(Sent {
             after: Duration::from_millis(u64::from(number * PACKET_MS)),
             sequence: (number % 0x1_0000) as u16,
@@ -221,9 +221,9 @@ fn ten_thousand_events_count_once_despite_losses() {
     let passed = without_lost(relayed(&arrived, start), &mut dice);
     assert!(heard_there(&passed) == names, "relayed to another party");
     let sent = without_lost(made(&presses, start), &mut dice);
-    assert!(heard_there(&sent) == names, "made by the exchange");
+    assert!(heard_there(&sent) == names, "generated locally");
     let count = presses.len();
-    println!("{count} keys from a phone, relayed, and made by the exchange: each counts once");
+    println!("{count} digits received, relayed and generated: each reported once");
 }
 
 /// These digits as in-band tones in G.711.
@@ -272,7 +272,7 @@ fn tones_are_heard(count: usize) {
     let heard = heard_in(&sound, || dice.loses());
     let missing = count - heard.len().min(count);
     println!("{missing} of {count} tones are missing with 2 % loss");
-    assert!(is_part_of(&heard, &names), "none counts twice");
+    assert!(is_part_of(&heard, &names), "no duplicate digits");
     assert!(missing * 200 <= count, "{missing} of {count} are missing");
 }
 

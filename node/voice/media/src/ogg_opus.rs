@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn damaged_files_are_refused_with_their_place() {
         let whole = file(&vec![1_000; 40_000]);
-        let cut = read(&whole[..whole.len() / 2]).expect_err("cut off");
+        let cut = read(&whole[..whole.len() / 2]).expect_err("truncated");
         let cut = cut.to_string();
         assert!(cut.contains(" s of audio: ") && !cut.contains("0.000"), "{cut}");
         let mut changed = whole;
@@ -324,6 +324,6 @@ mod tests {
         let surround = b"OpusHead\x01\x06\x38\x01\x80\xbb\x00\x00\x00\x00\x01";
         let refused = begin(surround).map(|_| ());
         let wanted = "unsupported Opus stream: channels is 6 at byte 37";
-        assert_eq!(refused.expect_err("six").to_string(), wanted);
+        assert_eq!(refused.expect_err("six channels").to_string(), wanted);
     }
 }

@@ -382,7 +382,7 @@ mod tests {
         out.next_frame(160, now);
         out.resume(ms(now, 17));
         let first = out.next_frame(160, ms(now, 20));
-        assert!(!first.first, "it follows at once");
+        assert!(!first.first, "contiguous frame");
         out.resume(ms(now, 5_017));
         let next = out.next_frame(160, ms(now, 5_020));
         assert_eq!((next.sequence, next.first), (first.sequence + 1, true));
@@ -391,7 +391,7 @@ mod tests {
         out.resume(ms(now, 6_040));
         let goes_on = out.relay(&packet(A, 6, 160), ms(now, 6_041)).expect("a");
         assert_eq!(goes_on.sequence, relayed.sequence + 1);
-        assert!(!goes_on.first, "a relayed feed has pauses of its own");
+        assert!(!goes_on.first, "resume does not affect a relayed feed");
     }
 
     #[test]
@@ -425,7 +425,7 @@ mod tests {
                     sequence += 1;
                     let spoken = packet(A, sequence, time * 8);
                     let arrived = ms(start, time.max(first).into());
-                    out.relay(&spoken, arrived).expect("placed");
+                    out.relay(&spoken, arrived).expect("relayed");
                     time += 20;
                 }
                 time += unnoticed;
@@ -452,10 +452,10 @@ mod tests {
         let mut out = OutgoingStream::new(1, 10, 0);
         // All packets of an event carry its start timestamp.
         let key = |sequence: u16| RelayedPacket { audio: false, ..packet(A, sequence, 5_000) };
-        let first = out.relay(&key(0), start).expect("it begins");
+        let first = out.relay(&key(0), start).expect("first packet");
         for sequence in 1..9_u16 {
             let now = ms(start, u64::from(sequence) * 20);
-            out.relay(&key(sequence), now).expect("it goes on");
+            out.relay(&key(sequence), now).expect("continuation");
         }
         let now = ms(start, 260);
         assert!(!out.should_defer_noise(160, now));

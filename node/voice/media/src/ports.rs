@@ -369,15 +369,15 @@ mod tests {
         pool.reserve(LOCAL, wanted, minute).expect("one address");
         let new = pool.allocate(LOCAL, PortPriority::Ordinary).expect("free");
         assert_eq!(new.port(), 30_002);
-        let taken_over = pool.allocate_port(LOCAL, 30_004).expect("kept for it");
+        let taken_over = pool.allocate_port(LOCAL, 30_004).expect("reserved port");
         let last: Vec<PortLease> =
             (0..2).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free")).collect();
         let ports: BTreeSet<u16> = last.iter().map(PortLease::port).collect();
-        assert_eq!(ports, BTreeSet::from([30_000, 30_006]), "no other is left");
+        assert_eq!(ports, BTreeSet::from([30_000, 30_006]), "only reserved ports remain");
         drop((new, taken_over, last));
         pool.reserve(LOCAL, [30_000, 30_002, 30_004], Duration::ZERO).expect("one address");
         let ports: BTreeSet<u16> =
             (0..4).map(|_| pool.allocate(LOCAL, PortPriority::Ordinary).expect("free").port()).collect();
-        assert_eq!(ports.len(), 4, "nothing is kept any more");
+        assert_eq!(ports.len(), 4, "the reservation expired");
     }
 }

@@ -168,7 +168,7 @@ mod tests {
         reception.record_packet(2, 40_003, 0, true, now);
         assert_eq!(reception.lost(), 3);
         reception.record_packet(2, 10, 0, true, now);
-        assert_eq!(reception.lost(), 3, "a jump is a new start, not thirty thousand lost");
+        assert_eq!(reception.lost(), 3, "a large jump is a restart, not loss");
     }
 
     #[test]

@@ -418,9 +418,9 @@ mod tests {
         for ms in (0..=500).step_by(100) {
             take.read(after(ms), None, &outlet);
         }
-        assert!(taken.is_empty(), "a passage is longer");
+        assert!(taken.is_empty(), "the chunk is not full yet");
         take.end(after(500), after(500), &outlet);
-        let passage = taken.try_recv().expect("the rest");
+        let passage = taken.try_recv().expect("final chunk");
         assert_eq!((passage.key, passage.at), (RecordingKey(7), 160));
         let encoded = |value| g711::encode(Law::A, value);
         let pair = [encoded(1_000), encoded(250)];
@@ -471,9 +471,9 @@ mod tests {
         take.read(after(300), None, &outlet);
         take.read(after(60_000), None, &outlet);
         take.end(after(60_100), after(60_100), &outlet);
-        let before = taken.try_recv().expect("sound before it");
+        let before = taken.try_recv().expect("chunk before the stall");
         assert_eq!((before.at, before.sound.len()), (0, 2 * FRAME));
-        let behind = taken.try_recv().expect("sound behind it");
+        let behind = taken.try_recv().expect("chunk after the stall");
         assert!(behind.at >= 59 * 8_000, "{}", behind.at);
         assert!(behind.at % FRAME as u64 == 0 && taken.is_empty());
     }

@@ -213,7 +213,7 @@ mod tests {
                 let mut pieces = Resampler::new(rate);
                 for piece in whole.chunks(size) {
                     pieces.push(piece.iter().copied());
-                    assert!(pieces.latest.len() <= size + 1_000, "{rate}: it piles up");
+                    assert!(pieces.latest.len() <= size + 1_000, "{rate}: the input buffer grows");
                 }
                 assert!(pieces.finish() == wanted, "{rate} by {size}");
             }

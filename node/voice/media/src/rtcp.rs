@@ -217,12 +217,12 @@ mod tests {
         let mut buffer = [0; 256];
         let sent = Some(SenderInfo { timestamp: 1, packets: 2, bytes: 3 });
         let first = OutgoingReport { sent, ..OutgoingReport::default() };
-        let length = a.write(&mut buffer, 22, first, &clock, start).expect("room");
+        let length = a.write(&mut buffer, 22, first, &clock, start).expect("fits");
         let arrived = start + Duration::from_millis(30);
         assert!(b.read(&buffer[..length], 11, &clock, arrived));
         let answered = arrived + Duration::from_millis(500);
         let answer = OutgoingReport { sent: None, received: Some(RECEIVED), bye: true };
-        let length = b.write(&mut buffer, 11, answer, &clock, answered).expect("room");
+        let length = b.write(&mut buffer, 11, answer, &clock, answered).expect("fits");
         assert!(a.read(&buffer[..length], 22, &clock, answered + Duration::from_millis(20)));
         assert_eq!((a.lost, a.jitter), (5, 16));
         assert_eq!((a.reports, a.highest), (1, 70_000));
@@ -238,7 +238,7 @@ mod tests {
         let mut buffer = [0; 256];
         let received = OutgoingReport { received: Some(RECEIVED), ..OutgoingReport::default() };
         let length = reports.write(&mut buffer, 1, received, &clock, now);
-        let length = length.expect("room");
+        let length = length.expect("fits");
         assert!(reports.read(&buffer[..length], 1, &clock, now));
         assert!(!reports.read(&buffer[..length - 1], 1, &clock, now));
         assert!(!reports.read(&[], 1, &clock, now));

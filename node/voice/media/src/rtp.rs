@@ -102,7 +102,7 @@ mod tests {
     fn a_written_header_reads_back() {
         let header = Header { marker: true, payload_type: 101, sequence: 9, timestamp: 77, ssrc: 5 };
         let mut buffer = [7; 20];
-        let body = header.write(&mut buffer).expect("room");
+        let body = header.write(&mut buffer).expect("fits");
         assert_eq!(body.len(), 8);
         let read = Packet::parse(&buffer).expect("valid");
         assert_eq!((read.marker, read.payload_type, read.sequence), (true, 101, 9));
@@ -125,10 +125,10 @@ mod tests {
         assert!(Packet::parse(&packet(0x80, &[])[..11]).is_none());
         assert!(Packet::parse(&packet(0x40, &[1, 2])).is_none(), "version 1");
         assert!(Packet::parse(&packet(0x8f, &[0; 59])).is_none(), "15 CSRC need 60 bytes");
-        assert!(Packet::parse(&packet(0x90, &[0; 3])).is_none(), "extension header cut");
+        assert!(Packet::parse(&packet(0x90, &[0; 3])).is_none(), "truncated extension header");
         assert!(Packet::parse(&packet(0x90, &[0, 0, 0, 2, 0, 0, 0, 0])).is_none());
         assert!(Packet::parse(&packet(0xa0, &[1, 2, 4])).is_none(), "padding beyond payload");
-        assert!(Packet::parse(&packet(0xa0, &[1, 2, 0])).is_none(), "padding of nothing");
+        assert!(Packet::parse(&packet(0xa0, &[1, 2, 0])).is_none(), "zero padding length");
         assert!(Packet::parse(&packet(0xa0, &[])).is_none());
     }
 

@@ -465,7 +465,7 @@ mod tests {
                     buffer[0] = n as u8;
                     Some(n)
                 });
-                assert_eq!(pushed, n < limits::BATCH, "the batch has its bound");
+                assert_eq!(pushed, n < limits::BATCH, "the batch is bounded");
             }
             assert!(!send.push(rtcp, |_| None));
             assert_eq!(send.flush(&pair.rtp), 0);
@@ -485,7 +485,7 @@ mod tests {
         let four = free(IpAddr::V4(Ipv4Addr::LOCALHOST));
         let six = free(IpAddr::V6(Ipv6Addr::LOCALHOST));
         let marks = [SockRef::from(&four.rtp).tos_v4(), SockRef::from(&six.rtp).tclass_v6()];
-        assert_eq!(marks.map(|mark| mark.expect("told")), [TOS_VOICE; 2]);
+        assert_eq!(marks.map(|mark| mark.expect("socket option")), [TOS_VOICE; 2]);
     }
 
     #[test]
@@ -536,7 +536,7 @@ mod tests {
         assert_eq!(poller.wait(Duration::ZERO), 0);
         assert!(!waker.is_stopping());
         waker.stop();
-        assert_eq!(poller.wait(Duration::ZERO), 1, "the next one counts again");
+        assert_eq!(poller.wait(Duration::ZERO), 1, "a later wake-up fires again");
         assert!(waker.is_stopping());
     }
 }

@@ -227,12 +227,12 @@ mod tests {
 
     impl Ladder {
         fn sent(&self, flow: &Flow, bytes: &Bytes) {
-            self.record(flow, scan_headers(bytes).expect("a message").0, bytes.clone(), true);
+            self.record(flow, scan_headers(bytes).expect("valid message").0, bytes.clone(), true);
         }
     }
 
     fn flow() -> Flow {
-        let address = |text: &str| text.parse().expect("an address");
+        let address = |text: &str| text.parse().expect("valid address");
         Flow::udp(address("192.0.2.10:5060"), address("192.0.2.20:5060"))
     }
 

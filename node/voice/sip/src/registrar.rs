@@ -258,7 +258,7 @@ mod tests {
              reg-id=2, <sip:1001@10.0.0.2>\r\nExpires: 7200\r\n",
         );
         let Ok(RegisterRequest::Update(list)) = parse_register(&request, BOUNDS) else {
-            panic!("an update");
+            panic!("expected an update");
         };
         assert_eq!(list.len(), 2);
         assert_eq!((list[0].expires_s, list[0].q, list[0].reg_id), (120, 500, Some(2)));
@@ -291,7 +291,7 @@ mod tests {
             assert_eq!(supports_keepalive(&request, &wanted), is_asked, "{headers}");
         }
         let response = with_flow_timer(response_to(&register(""), 200, "", None));
-        let text = String::from_utf8(response.to_bytes().to_vec()).expect("text");
+        let text = String::from_utf8(response.to_bytes().to_vec()).expect("valid UTF-8");
         assert!(text.contains("\r\nRequire: outbound\r\n"), "{text}");
         assert!(text.contains("\r\nFlow-Timer: 10\r\n"), "{text}");
     }

@@ -194,7 +194,7 @@ impl Rtpengine {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
-        let rtpengine = Self(child.expect("it is installed"));
+        let rtpengine = Self(child.expect("rtpengine is installed"));
         eventually(Duration::from_secs(10), "rtpengine listens", || TcpStream::connect((host, 2_224)).ok());
         rtpengine
     }
@@ -221,10 +221,10 @@ fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
 }
 
 fn kamailio(package: &Unpacked, network: Network, rtpengine: Rtpengine) -> Server {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("a temporary directory");
     let text = std::fs::read_to_string(fixture("machines/figures.cfg"));
-    let text = text.expect("the repository has it");
-    std::fs::write(folder.path().join("proxy.cfg"), text).expect("a temporary folder");
+    let text = text.expect("the fixture exists");
+    std::fs::write(folder.path().join("proxy.cfg"), text).expect("a temporary directory");
     Server::Kamailio {
         kamailio: Kamailio::start_as_written(package, folder.path(), PEER),
         rtpengine,

@@ -195,7 +195,7 @@ pub fn joiner(member: &Cluster) -> Node {
         token = block(member.invite(None, Duration::from_secs(60))).ok();
         token.is_some()
     });
-    let token = token.expect("waited for it");
+    let token = token.expect("set by the wait");
     identity::join(dir.path(), &token.to_string(), address).expect("join");
     Node { dir, address, cluster: None }
 }
@@ -208,7 +208,7 @@ pub fn cluster_of(count: usize, tune: impl Fn(&mut ClusterConfig)) -> Vec<Node> 
         node.open(&tune);
         nodes.push(node);
     }
-    wait("all nodes vote", || nodes.iter().all(|node| voters(node.cluster()) == count));
+    wait("all nodes are voters", || nodes.iter().all(|node| voters(node.cluster()) == count));
     nodes
 }
 
@@ -219,7 +219,7 @@ pub fn voters(cluster: &Cluster) -> usize {
 pub fn wait(what: &str, mut holds: impl FnMut() -> bool) {
     let until = Instant::now() + Duration::from_secs(90);
     while !holds() {
-        assert!(Instant::now() < until, "did not happen in time: {what}");
+        assert!(Instant::now() < until, "timed out waiting for: {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
@@ -255,15 +255,15 @@ pub fn rows(cluster: &Cluster) -> BTreeMap<String, String> {
 
 pub fn leader_of(nodes: &[Node]) -> usize {
     let mut found = None;
-    wait("a leader everybody knows", || {
+    wait("all nodes agree on a leader", || {
         let leaders: Vec<_> =
             nodes.iter().filter_map(|node| node.cluster.as_ref()).map(|cluster| cluster.leader()).collect();
         found = leaders.first().copied().flatten();
         found.is_some() && leaders.iter().all(|leader| *leader == found)
     });
-    let leader = found.expect("waited for it");
+    let leader = found.expect("set by the wait");
     nodes
         .iter()
         .position(|node| node.cluster.as_ref().is_some_and(|cluster| cluster.node() == leader))
-        .expect("the leader is one of them")
+        .expect("the leader is an open node")
 }

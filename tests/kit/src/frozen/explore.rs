@@ -107,7 +107,7 @@ impl Trace {
             }
         }
         let missing: Vec<_> = self.lines().filter(|line| line.contains(UNKNOWN)).collect();
-        assert!(missing.is_empty(), "{what}: never made: {missing:#?}");
+        assert!(missing.is_empty(), "{what}: never generated: {missing:#?}");
     }
 
     /// A value for each variant of the last generated type.
@@ -138,7 +138,7 @@ impl Trace {
     fn make<T: DeserializeOwned>(&mut self, what: &str) -> T {
         self.made = 0;
         let made = T::deserialize(Maker(self));
-        made.unwrap_or_else(|error| panic!("{what} refuses a value made up: {error}"))
+        made.unwrap_or_else(|error| panic!("{what} rejects a synthetic value: {error}"))
     }
 
     fn number(&mut self) -> u64 {
@@ -149,7 +149,7 @@ impl Trace {
     /// Chooses the enum variant to generate next.
     fn choose(&mut self, name: &'static str, variants: Variants) -> u32 {
         for (outer, at) in &self.open {
-            let outer = self.enums.get_mut(outer).expect("noted when it was opened");
+            let outer = self.enums.get_mut(outer).expect("recorded when it was opened");
             outer.inside.entry(*at).or_default().insert(name);
         }
         let one = self.enums.entry(name).or_default();
@@ -294,7 +294,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         let value = visitor.visit_some(Maker(self.0));
         self.0.depth -= 1;
         let inner = &self.0.last;
-        assert!(!self.0.absent, "an option of {inner}: nobody can tell which of the two is absent");
+        assert!(!self.0.absent, "an option of {inner} is ambiguous: the encoding cannot distinguish which of the two is absent");
         self.0.absent = true;
         self.0.last.push('?');
         value
@@ -386,7 +386,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
         self.0.open.pop();
         let shape = std::mem::replace(&mut self.0.last, name.to_owned());
         if !shape.contains(UNKNOWN) {
-            let one = self.0.enums.get_mut(name).expect("noted when it was chosen");
+            let one = self.0.enums.get_mut(name).expect("recorded when it was chosen");
             let known = one.shapes.entry(at).or_insert_with(|| shape.clone());
             assert_eq!(*known, shape, "two enums are named {name}");
         }

@@ -50,13 +50,13 @@ impl Listing {
         encode: fn(&T) -> Vec<u8>,
         decode: fn(&[u8]) -> Option<T>,
     ) -> Self {
-        assert!(!what.contains(' '), "{what:?}: a line is a name, a blank and bytes");
+        assert!(!what.contains(' '), "{what:?}: a name must not contain a space");
         let rewrite = move |bytes: &[u8]| decode(bytes).map(|value| encode(&value));
         let written = |variant: &str, value: &T| {
             let bytes = encode(value);
             let again = rewrite(&bytes);
-            let again = again.unwrap_or_else(|| panic!("{what}{variant} cannot be read"));
-            assert_eq!(again, bytes, "{what}{variant} is read as another");
+            let again = again.unwrap_or_else(|| panic!("{what}{variant} cannot be decoded"));
+            assert_eq!(again, bytes, "{what}{variant} does not round-trip");
             bytes
         };
         for (variant, value) in self.trace.samples::<T>(what) {
@@ -87,8 +87,8 @@ impl Listing {
         assert_eq!(
             alone.trace.lines().count(),
             parts,
-            "{what} is written without the names of its fields, so older programs cannot pass over a new one. \
-             Put the field last, write the record with names whenever that field is set, and correct this number."
+            "{what} is encoded without field names, so older versions cannot skip a new field. Put the \
+             field last, encode the record with names whenever that field is set, and update this count."
         );
         self.of(what, encode, decode)
     }
@@ -123,8 +123,8 @@ impl Listing {
             for line in (&kept | &self.lines()).difference(&inherited) {
                 text.extend(["\n", line]);
             }
-            std::fs::create_dir_all(folder).expect("the sources are writable");
-            std::fs::write(&file, text + "\n").expect("the sources are writable");
+            std::fs::create_dir_all(folder).expect("writable source tree");
+            std::fs::write(&file, text + "\n").expect("writable source tree");
             return;
         }
         let added = &self.lines() - &(&kept | &inherited);
@@ -150,24 +150,22 @@ impl Listing {
         let instead: Vec<_> = lines.difference(kept).filter(is_shape).collect();
         assert!(
             gone.is_empty(),
-            "{file} has what this program no longer knows: {gone:#?}\nNew are: {instead:#?}\n\
-             Running clusters have records with it. A field or variant keeps its name and its \
-             type for ever; if it is not needed any more, it stays and is not used. What is \
-             different gets a new name."
+            "{file} lists items that this version no longer has: {gone:#?}\nAdded: {instead:#?}\nRunning \
+             clusters have records that use them. A field or variant must keep its name and type \
+             permanently, even if it is unused. Give the changed item a new name."
         );
         for line in kept.iter().filter_map(|line| line.strip_prefix(BYTES)) {
             let (name, bytes) = line.split_once(' ').expect("a name and bytes");
             let rewrite = self.types.get(name.split("::").next().unwrap_or(name));
-            let rewrite = rewrite.unwrap_or_else(|| panic!("{name} of {file} is not read any more"));
+            let rewrite = rewrite.unwrap_or_else(|| panic!("{name} in {file} is no longer listed"));
             let bytes = unhex(bytes);
             let again = rewrite(&bytes);
             assert!(
                 again.as_ref() == Some(&bytes),
-                "{file} has a {name} that this program {}.\nA field that was added since has \
-                 `#[serde(default, skip_serializing_if = \"…is_default\")]`: older records do not \
-                 have it, and records without it keep their bytes, because nodes compare hashes of \
-                 them. Fields keep their order.",
-                if again.is_none() { "cannot read" } else { "writes with other bytes" },
+                "{file} has a {name} that this version {}.\nA new field needs `#[serde(default, \
+                 skip_serializing_if = \"…is_default\")]`: older records lack it, and their bytes must \
+                 not change, because nodes compare hashes of them. Fields must keep their order.",
+                if again.is_none() { "cannot read" } else { "re-encodes to other bytes" },
             );
         }
     }
@@ -202,7 +200,7 @@ fn file(folder: &Path, level: u32) -> PathBuf {
 /// The lines of a listing, without its header.
 fn read(file: &Path) -> BTreeSet<String> {
     let text = std::fs::read_to_string(file)
-        .unwrap_or_else(|error| panic!("{} is part of the sources: {error}", file.display()));
+        .unwrap_or_else(|error| panic!("cannot read the checked-in listing {}: {error}", file.display()));
     text.lines().skip(1).map(with_valid_membership).collect()
 }
 

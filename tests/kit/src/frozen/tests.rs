@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::*;
 
 fn listing<T: Serialize + DeserializeOwned + 'static>() -> Listing {
-    let encode = |value: &T| serde_json::to_vec(value).expect("plain values");
+    let encode = |value: &T| serde_json::to_vec(value).expect("serialisable value");
     Listing::default().of("Top", encode, |bytes| serde_json::from_slice(bytes).ok())
 }
 
@@ -41,9 +41,9 @@ mod first {
 }
 
 #[test]
-#[should_panic(expected = "older programs cannot pass over a new one")]
+#[should_panic(expected = "older versions cannot skip a new field")]
 fn new_field_of_a_record_without_names_is_noticed() {
-    let encode = |value: &first::Inner| serde_json::to_vec(value).expect("plain values");
+    let encode = |value: &first::Inner| serde_json::to_vec(value).expect("serialisable value");
     let decode = |bytes: &[u8]| serde_json::from_slice(bytes).ok();
     // Its three fields plus the inner value of `Id` make four.
     drop(Listing::default().in_order("Inner", 3, encode, decode));
@@ -166,14 +166,14 @@ fn every_other_change_of_a_record_is_refused() {
         (complaint::<stage::Recorded, stage::Renamed>(), "Stage::Talking"),
     ];
     for (complaint, part) in complaints {
-        let complaint = complaint.unwrap_or_else(|| panic!("not refused: {part}"));
+        let complaint = complaint.unwrap_or_else(|| panic!("not rejected: {part}"));
         assert!(complaint.contains(part), "{part}: {complaint}");
     }
 }
 
 /// Listings up to `level`, with the lines of `recorded` in level 1.
 fn folder(recorded: &Listing, level: u32) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let lines: String = recorded
         .lines()
         .iter()
@@ -200,7 +200,7 @@ fn additions() -> [(Listing, Listing, &'static str); 2] {
 
 fn failure(check: impl FnOnce()) -> String {
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(check));
-    *caught.expect_err("it fails").downcast().expect("a message")
+    *caught.expect_err("the check panics").downcast().expect("a message")
 }
 
 #[test]

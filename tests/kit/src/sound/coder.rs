@@ -24,10 +24,10 @@ impl Coder {
             Codec::G722 => Self::Even(Box::new(G722Encoder::new()), Box::new(G722Decoder::new())),
             Codec::Opus => {
                 let encoder = opus::Encoder::new(8_000, Channels::Mono, Application::Voip);
-                let mut encoder = encoder.expect("memory");
-                encoder.set_bitrate(Bitrate::Bits(24_000)).expect("known");
+                let mut encoder = encoder.expect("Opus encoder");
+                encoder.set_bitrate(Bitrate::Bits(24_000)).expect("supported bitrate");
                 let decoder = opus::Decoder::new(8_000, Channels::Mono);
-                Self::Opus(encoder, decoder.expect("memory"))
+                Self::Opus(encoder, decoder.expect("Opus decoder"))
             }
         }
     }
@@ -42,10 +42,10 @@ impl Coder {
             Self::Even(encoder, _) => {
                 let mut bytes = vec![0; 400];
                 let written = encoder.encode_into(sound, &mut bytes);
-                bytes.truncate(written.expect("has room"));
+                bytes.truncate(written.expect("large enough buffer"));
                 bytes
             }
-            Self::Opus(encoder, _) => encoder.encode_vec(sound, 400).expect("encodes"),
+            Self::Opus(encoder, _) => encoder.encode_vec(sound, 400).expect("valid Opus frame size"),
         }
     }
 
@@ -55,13 +55,13 @@ impl Coder {
         let (count, every) = match self {
             Self::Even(_, decoder) => {
                 let count = decoder.decode_into(payload, &mut samples);
-                let count = count.expect("has room");
+                let count = count.expect("large enough buffer");
                 // Test signals are below 4 kHz, so G.722 can be decimated without filtering.
                 (count, count / payload.len())
             }
             Self::Opus(_, decoder) => {
                 let count = decoder.decode(payload, &mut samples, false);
-                (count.expect("a packet of Opus"), 1)
+                (count.expect("valid Opus packet"), 1)
             }
         };
         samples.truncate(count);

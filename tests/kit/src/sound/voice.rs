@@ -22,7 +22,7 @@ pub fn announcements() -> Arc<[i16]> {
         include_bytes!("../../../../node/sounds/en/for-callback.wav"),
         include_bytes!("../../../../node/sounds/en/wait.wav"),
     ];
-    let clips = files.map(|file| Clip::from_file(file).expect("a sound file"));
+    let clips = files.map(|file| Clip::from_file(file).expect("valid audio file"));
     clips.iter().flat_map(Clip::pcm).copied().collect()
 }
 

@@ -227,7 +227,7 @@ impl World {
             assert_eq!(broken, Vec::<String>::new(), "after entry {}", self.index);
         }
         let replies = replies.iter().map(|reply| decode_reply(reply));
-        replies.map(|reply| reply.expect("a reply of this version")).collect()
+        replies.map(|reply| reply.expect("decodable reply")).collect()
     }
 
     pub fn propose(&mut self, command: Command) -> Reply {
@@ -432,27 +432,27 @@ impl World {
         let rows = self.copy.rows.scan(table, &prefix, None, usize::MAX);
         let read = |(key, value): (Vec<u8>, Vec<u8>)| Some((interval_quarter(&key)?.0, decode_row(&value)?));
         let read = rows.into_iter().map(read);
-        read.map(|row| row.expect("a tally of this version")).collect()
+        read.map(|row| row.expect("decodable counters")).collect()
     }
 
     pub fn cdrs(&self) -> Vec<CdrRow> {
         let rows = self.copy.rows.scan(Table::Cdr, &[], None, usize::MAX);
         let rows = rows.iter().map(|(_, value)| decode_row(value));
-        rows.map(|row| row.expect("a record of this version")).collect()
+        rows.map(|row| row.expect("decodable CDR")).collect()
     }
 
     /// The CDR of a call, which must have exactly one.
     pub fn cdr(&self, call: CallId) -> CdrRow {
         let mut all = self.cdrs().into_iter().filter(|cdr| cdr.call == call);
-        let cdr = all.next().expect("the call has ended and left a record");
-        assert!(all.next().is_none(), "one record per call");
+        let cdr = all.next().expect("the call has ended and has a CDR");
+        assert!(all.next().is_none(), "one CDR per call");
         cdr
     }
 
     pub fn events(&self) -> Vec<EventRow> {
         let rows = self.copy.rows.scan(Table::Event, &[], None, usize::MAX);
         let rows = rows.iter().map(|(_, value)| decode_row(value));
-        rows.map(|row| row.expect("an event of this version")).collect()
+        rows.map(|row| row.expect("decodable event")).collect()
     }
 
     /// The newest leg whose role matches `predicate`.
@@ -475,7 +475,7 @@ impl World {
         let row = self.row(call);
         let found =
             row.legs.iter().rev().find(|leg| leg.is_live() && leg.target.as_ref().is_some_and(|to| to.uri == contact));
-        found.expect("the contact is rung").id
+        found.expect("the contact has a live leg").id
     }
 
     /// Reports observations under the call's current epoch.
@@ -541,7 +541,7 @@ impl World {
                 self.step(call);
             }
         }
-        panic!("the owners never come to rest");
+        panic!("reconciliation does not converge");
     }
 
     /// Reconciles every call, woken or not, until none makes progress.
@@ -558,7 +558,7 @@ impl World {
                 return;
             }
         }
-        panic!("the owners never come to rest");
+        panic!("reconciliation does not converge");
     }
 
     /// Executes one call's reconcile plan until it is empty. Returns whether there were any effects.
@@ -585,12 +585,12 @@ impl World {
             let seen = self.seen.entry(call).or_default();
             let again = reconcile_plan(row.as_ref(), seen);
             let repeated: Vec<&Effect> = again.iter().filter(|one| effects.contains(one)).collect();
-            assert!(repeated.is_empty(), "asked for twice: {repeated:?}");
+            assert!(repeated.is_empty(), "effects requested twice: {repeated:?}");
             if !reports.is_empty() && row.is_some() {
                 self.observe(call, reports);
             }
         }
-        panic!("{call} never comes to rest");
+        panic!("reconciliation of {call} does not converge");
     }
 
     fn carry_out(&mut self, call: CallId, row: Option<&CallRow>, effect: &Effect, reports: &mut Vec<Observation>) {
@@ -722,6 +722,6 @@ fn freed_by(command: &Command) -> Option<AgentId> {
 pub fn refusal(reply: &Reply) -> &Rejection {
     match reply {
         Reply::Refused(refusal) => refusal,
-        other => panic!("not refused: {other:?}"),
+        other => panic!("expected a rejection: {other:?}"),
     }
 }

@@ -162,7 +162,7 @@ impl Before {
             let then_free: Vec<&Key> = free.iter().chain(rest.iter().map(|one| &one.agent)).collect();
             assert!(
                 may_serve(state, &one.agent, &one.who),
-                "{} was offered to {}, who may not serve this caller",
+                "{} was offered to {}, who is not eligible",
                 one.who.id,
                 one.agent.1
             );
@@ -217,7 +217,7 @@ impl Before {
             if !legs.any(|one| one.id == *leg && one.is_live()) {
                 assert!(
                     matches!(row.activity, AgentActivity::Idle | AgentActivity::Offered(_)),
-                    "{} answered too late and is at {:?}",
+                    "{} answered too late and is in state {:?}",
                     agent.1,
                     row.activity
                 );
@@ -231,7 +231,7 @@ impl Before {
             let live = call.legs.iter().filter(|leg| leg.is_live()).count();
             let over = matches!(call.stage, Stage::Clearing);
             if over && live > 0 && live == late_agents(state, call).len() {
-                assert!(call.recorded, "{} waits with its record", call.id);
+                assert!(call.recorded, "the CDR of {} is delayed by a late answer", call.id);
             }
         }
     }
@@ -242,7 +242,7 @@ impl Before {
         for row in state.callbacks.values() {
             let calls = state.calls.values();
             let own = calls.filter(|call| call.callback == Some(row.id) && !matches!(call.stage, Stage::Clearing));
-            assert!(own.count() <= 1, "{} has two attempts under way", row.id);
+            assert!(own.count() <= 1, "{} has two concurrent attempts", row.id);
             let before = self.callbacks.get(&row.id);
             let attempts = before.map_or(0, |before| before.1);
             let is_refunded = row.from.extension.is_none() && row.is_dormant() && row.attempts + 1 == attempts;
@@ -256,7 +256,7 @@ impl Before {
             let rule = site.queues[&row.queue].treatment.callback.as_ref();
             if rule.is_some_and(|rule| rule.first == CallbackOrder::Agent) {
                 let asked = before.is_some_and(|(state, _)| matches!(state, CallbackState::Offered { .. }));
-                assert!(asked, "{} was dialled before the agent's answer", row.id);
+                assert!(asked, "{} was dialled before the agent answered", row.id);
             }
         }
     }
@@ -361,7 +361,7 @@ fn one_call_each(state: &State) {
             let row = state.agents.get(&(call.tenant.clone(), agent.clone()));
             let at = row.map(|row| row.activity.clone());
             let here = matches!(at, Some(AgentActivity::Offered(at) | AgentActivity::Talking(at)) if at == call.id);
-            assert!(here, "{agent} has a leg of {} and is at {at:?}", call.id);
+            assert!(here, "{agent} has a leg of {} but is in state {at:?}", call.id);
         }
     }
 }
@@ -380,7 +380,7 @@ fn places(state: &State) {
         };
         let callbacks = state.callbacks.values().filter(stands).count();
         let place = u64::try_from(1 + callers + callbacks).ok();
-        assert_eq!(state.queue_position(call), place, "the place of {}", call.id);
+        assert_eq!(state.queue_position(call), place, "queue position of {}", call.id);
     }
 }
 
@@ -408,7 +408,7 @@ fn calls_back(state: &State, (tenant, queue): (&TenantId, &QueueName)) -> bool {
 }
 
 fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
-    state.site(tenant).expect("the site is in force")
+    state.site(tenant).expect("the site is applied")
 }
 
 /// Whether the call is waiting for an offer.

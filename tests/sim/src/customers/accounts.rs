@@ -189,7 +189,7 @@ impl<'w> Accounts<'w> {
                 Some(wanted)
             });
             if wanted.as_ref() != Some(contact) {
-                return Err(format!("{contact:?} where the record says {wanted:?}"));
+                return Err(format!("{contact:?}, but the CDR implies {wanted:?}"));
             }
         }
         let known = self.records.values();
@@ -197,7 +197,7 @@ impl<'w> Accounts<'w> {
         let known = known.filter(is_contact).count();
         if known != contacts.len() {
             let contacts = contacts.len();
-            return Err(format!("{contacts} contacts of {known} calls"));
+            return Err(format!("{contacts} interactions for {known} calls"));
         }
         for (call, caller) in &self.books.callers {
             // An erased customer's calls are anonymous.
@@ -205,7 +205,7 @@ impl<'w> Accounts<'w> {
             let other = record.filter(|record| record.customer.as_ref() != Some(caller));
             if let Some(other) = other {
                 let found = &other.customer;
-                return Err(format!("{caller} made {call}, and not {found:?}"));
+                return Err(format!("{call} was made by {caller}, but is attributed to {found:?}"));
             }
         }
         Ok(())
@@ -217,7 +217,7 @@ impl<'w> Accounts<'w> {
         for task in &self.tasks {
             let call = task.call();
             if let Some(call) = call.filter(|call| !self.state.calls.contains_key(call)) {
-                return Err(format!("{} waits for {call}, which is over", task.id));
+                return Err(format!("{} waits for {call}, which has ended", task.id));
             }
             for attempt in &task.attempts {
                 let is_right = match self.records.get(&attempt.call) {
@@ -228,7 +228,7 @@ impl<'w> Accounts<'w> {
                     None => self.state.calls.contains_key(&attempt.call),
                 };
                 if !is_right {
-                    return Err(format!("{} has another record than {attempt:?}", task.id));
+                    return Err(format!("{}: the CDR does not match {attempt:?}", task.id));
                 }
             }
         }
@@ -236,7 +236,7 @@ impl<'w> Accounts<'w> {
             |record: &&CdrRow| record.task.is_some() && !is_refundable(record) && record.legs.iter().any(is_outside);
         let dialled = self.records.values().filter(is_dialled).count();
         if dialled != noted {
-            return Err(format!("{noted} attempts of {dialled} calls"));
+            return Err(format!("{noted} attempts for {dialled} calls"));
         }
         Ok(())
     }
@@ -248,7 +248,7 @@ impl<'w> Accounts<'w> {
         let found: BTreeSet<Vec<u8>> = found.into_iter().map(|(key, _)| key).collect();
         if found != wanted {
             let (found, wanted) = (found.len(), wanted.len());
-            return Err(format!("{found} rows lead to tasks, where {wanted} should"));
+            return Err(format!("{found} task index rows, expected {wanted}"));
         }
         let mut counts: BTreeMap<CampaignName, TaskCounts> = BTreeMap::new();
         for task in &self.tasks {
@@ -284,11 +284,11 @@ impl<'w> Accounts<'w> {
             let record = self.records.get(first).map(|record| &record.customer);
             let live = || self.state.calls.get(first).map(|call| &call.customer);
             if record.or_else(live) != Some(&case.content.customer) {
-                return Err(format!("{id} has another customer than {first}"));
+                return Err(format!("{id} and {first} have different customers"));
             }
             if !self.keeps_promise(case) {
                 let call_back = case.content.call_back;
-                return Err(format!("nobody calls back for {id}: {call_back:?}"));
+                return Err(format!("no callback task for {id}: {call_back:?}"));
             }
         }
         let search =
@@ -369,7 +369,7 @@ impl<'w> Accounts<'w> {
         let listed = self.disk.scan(Table::CustomerBySegment, &[], None, usize::MAX);
         if listed.len() != members {
             let listed = listed.len();
-            return Err(format!("{listed} rows lead to {members} members of segments"));
+            return Err(format!("{listed} index rows for {members} segment members"));
         }
         let row = read_segmentation(self.disk, &tenant());
         let row = row.filter(|_| sorting::is_sorted(self.disk, self.state));
@@ -404,7 +404,7 @@ impl<'w> Accounts<'w> {
         let numbers = self.books.opted_out.keys();
         let mut forgotten = numbers.filter(|number| read_opt_out(self.disk, &tenant(), **number).is_none());
         match forgotten.next() {
-            Some(number) => Err(format!("{number} may be dialled again")),
+            Some(number) => Err(format!("the opt-out of {number} was lost")),
             None => Ok(()),
         }
     }

@@ -220,9 +220,9 @@ impl Books {
         let is_limited = [site::CHECK, site::PREDICTIVE].contains(&task.campaign.as_str());
         let refused = self.opted_out.get(&task.number);
         let why = if refused.is_some_and(|since| *since < at) {
-            "who has opted out"
+            "despite an opt-out"
         } else if !site::is_open(plan, at) {
-            "outside the hours"
+            "outside calling hours"
         } else if is_limited && *tries > site::ATTEMPTS {
             "more often than the campaign allows"
         } else {

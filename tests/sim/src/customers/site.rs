@@ -52,7 +52,7 @@ const MARKER: &str = "pii";
 /// The phone number of customer `n`, counted from 1.
 pub fn number(n: u64) -> E164 {
     let digits = format!("{PREFIX}{n:07}");
-    E164::from_digits(&digits).expect("eleven digits are a number")
+    E164::from_digits(&digits).expect("eleven digits are a valid E.164 number")
 }
 
 /// The id of customer `n`, counted from 1. It appears in all text about the customer, so that a scan finds it.
@@ -231,7 +231,7 @@ fn segments(version: u64) -> Vec<SegmentSpec> {
 }
 
 fn formula(text: &str) -> Formula {
-    Formula::parse(text).expect("the simulator's own formulas are right")
+    Formula::parse(text).expect("a valid formula")
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ const GOLDEN: &str = include_str!("../../../../actors/engine/tests/state_machine
 /// If the log is malformed.
 pub fn golden_log() -> Log {
     let entries = GOLDEN.lines().filter(|line| line.starts_with("entry "));
-    entries.map(|line| read_entry(line).expect("a line that the core's tests have written")).collect()
+    entries.map(|line| read_entry(line).expect("a well-formed golden log entry")).collect()
 }
 
 /// Reads `entry INDEX STAMP [NODE/INCARNATION/SEQUENCE COMMAND]...`.
@@ -75,7 +75,7 @@ pub fn record(log: &Log) -> String {
             .iter()
             .map(|one| {
                 let command = decode_command(&one.command);
-                let command = serde_json::to_value(command).expect("a command is text in JSON");
+                let command = serde_json::to_value(command).expect("a command serialises as JSON");
                 let by = [one.request.node, one.request.incarnation, one.request.sequence];
                 json!({ "by": by, "command": core.names.known(command) })
             })

@@ -17,14 +17,14 @@ fn repository() -> PathBuf {
 }
 
 fn run(command: &mut Command) -> (bool, String) {
-    let output = command.output().expect("the program can be started");
+    let output = command.output().expect("the command starts");
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
 /// Copies the workspace sources.
 fn copy(into: &Path) {
-    std::fs::create_dir_all(into).expect("a temporary folder can be written");
+    std::fs::create_dir_all(into).expect("writable temporary directory");
     let from = SOURCES.map(|source| repository().join(source));
     let (done, text) = run(Command::new("cp").arg("-r").args(from).arg(into));
     assert!(done, "{text}");
@@ -59,9 +59,9 @@ fn seek(program: &Path, breaks: &[&str]) -> Result<(String, String), String> {
 /// A seed's trace, up to the line that names the violated property.
 fn trace(program: &Path, seed: &str) -> String {
     let (fine, said) = run(Command::new(program).args(["--seed", seed, "--trace"]));
-    assert!(!fine, "seed {seed} breaks nothing the second time");
+    assert!(!fine, "seed {seed} passes when rerun");
     // The remaining lines include the wall-clock duration.
-    let end = said.find("BROKEN").expect("the trace says what is broken");
+    let end = said.find("BROKEN").expect("the trace names the violation");
     said.get(..end).unwrap_or_default().to_owned()
 }
 
@@ -69,7 +69,7 @@ fn trace(program: &Path, seed: &str) -> String {
 fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
     let breaks = text.lines().find_map(|line| line.strip_prefix("breaks: "));
-    let breaks: Vec<&str> = breaks.expect("it says what it breaks").split(' ').collect();
+    let breaks: Vec<&str> = breaks.expect("the patch names the properties it violates").split(' ').collect();
     // Reuse the same directories for all patches, so that dependencies are compiled only once.
     let _ = std::fs::remove_dir_all(source);
     copy(source);
@@ -79,12 +79,12 @@ fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     // nothing.
     apply.env("GIT_CEILING_DIRECTORIES", source.join(".."));
     let (applied, why) = run(&mut apply);
-    assert!(applied, "{} does not apply any more:\n{why}", patch.display());
+    assert!(applied, "{} no longer applies:\n{why}", patch.display());
     let program = build(source, target);
     let (seed, line) = seek(&program, &breaks)?;
     let (first, second) = (trace(&program, &seed), trace(&program, &seed));
     assert!(first == second, "{line}: two runs of the seed differ");
-    Ok(format!("{line} ({} lines, twice the same)", first.lines().count()))
+    Ok(format!("{line} ({} lines, reproducible)", first.lines().count()))
 }
 
 /// The patches that `STROWGER_BUGS` names, or all.
@@ -96,8 +96,8 @@ fn patches() -> Vec<PathBuf> {
         return selected.split(',').map(path).collect();
     }
     let mut patches: Vec<PathBuf> = std::fs::read_dir(folder)
-        .expect("there are bugs")
-        .map(|entry| entry.expect("a listed file can be read").path())
+        .expect("the bugs directory exists")
+        .map(|entry| entry.expect("readable directory entry").path())
         .collect();
     patches.sort();
     assert!(patches.len() >= 3, "{patches:?}");
@@ -110,7 +110,7 @@ fn every_bug_can_still_be_put_back() {
         let mut apply = Command::new("git");
         apply.args(["apply", "--check"]).arg(&patch);
         let (applies, why) = run(apply.current_dir(repository()));
-        assert!(applies, "{} has to be renewed:\n{why}", patch.display());
+        assert!(applies, "{} needs updating:\n{why}", patch.display());
     }
 }
 
@@ -130,6 +130,6 @@ fn bugs_put_back_on_purpose_are_found() {
             }
         }
     }
-    std::fs::remove_dir_all(&source).expect("what was made can be removed");
+    std::fs::remove_dir_all(&source).expect("removable source copy");
     assert!(missed.is_empty(), "not found: {}", missed.join("\n"));
 }

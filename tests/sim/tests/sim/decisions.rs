@@ -10,7 +10,7 @@ fn decisions_on_the_golden_log_stay() {
     let record = include_str!("../golden.jsonl");
     assert!(record.lines().count() > 100, "a day of calls");
     if let Err(difference) = decisions::compare(record) {
-        panic!("the core decides otherwise:\n{difference}");
+        panic!("the decisions differ:\n{difference}");
     }
 }
 
@@ -18,7 +18,7 @@ fn decisions_on_the_golden_log_stay() {
 fn a_difference_is_told_with_its_place() {
     let record = decisions::record(&decisions::golden_log());
     let other = record.replacen("call.bridged", "call.joined", 1);
-    let difference = decisions::compare(&other).expect_err("a word has changed");
+    let difference = decisions::compare(&other).expect_err("an event name was altered");
     assert!(difference.contains("before: "), "{difference}");
     let told = r#""call.joined" was recorded, now "call.bridged""#;
     assert!(difference.contains(told), "{difference}");

@@ -116,11 +116,11 @@ fn some_seeds_of_faults_break_nothing() {
         }
     }
     let traces: BTreeSet<&String> = outcomes.iter().map(|outcome| &outcome.hash).collect();
-    assert_eq!(traces.len(), outcomes.len(), "each seed is another run");
+    assert_eq!(traces.len(), outcomes.len(), "each seed produces a different trace");
     // Check that the runs exercised enough.
     let sum = |of: fn(&Outcome) -> u64| outcomes.iter().map(of).sum::<u64>();
-    assert!(sum(|outcome| outcome.talks) > 20, "people talk");
-    assert!(sum(|outcome| outcome.faults) > 20, "things go wrong");
+    assert!(sum(|outcome| outcome.talks) > 20, "calls are connected");
+    assert!(sum(|outcome| outcome.faults) > 20, "faults are injected");
     assert!(sum(|outcome| outcome.elections) > 12, "leaders change");
     assert!(sum(|outcome| outcome.campaign_calls) > 0, "one of these seeds has customers, and agents call them");
 }
@@ -136,7 +136,7 @@ fn panics_and_read_errors_lose_nothing() {
         ..brief(seed)
     });
     nothing_is_broken(&outcomes);
-    for fault in ["command panics", "deadline panics", "lone panics fenced", "read errors"] {
+    for fault in ["command panics", "deadline panics", "single-node panics fenced", "read errors"] {
         assert!(outcomes.iter().any(|one| one.counts.contains_key(fault)), "no {fault}");
     }
 }
@@ -159,8 +159,8 @@ fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
         let lines = outcome.trace.lines();
         lines.filter(|line| line.contains(text)).count()
     };
-    assert!(lines("says Final(") > 0, "a refusal was lost");
-    assert_eq!(lines("gives Final("), 0, "no phone waits for its ACK in vain");
+    assert!(lines("sends Final(") > 0, "an error response was lost");
+    assert_eq!(lines("times out on Final("), 0, "no phone times out waiting for an ACK");
 }
 
 #[test]
@@ -182,9 +182,9 @@ fn a_hundred_thousand_calls_lose_no_customer() {
     let wanted = std::env::var("STROWGER_CALLS").ok();
     let wanted: usize = wanted.map_or(100_000, |calls| calls.parse().expect("a number of calls"));
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    let together = u64::try_from(processors).expect("there are few processors");
+    let together = u64::try_from(processors).expect("the core count fits in u64");
     let began = std::time::Instant::now();
-    println!("seed | calls | talked | for campaigns | cases | opted out | kills");
+    println!("seed | calls | connected | campaign calls | cases | opt-outs | kills");
     let (mut next, mut sum) = (1, 0);
     while sum < wanted {
         for outcome in run_all(next..next + together, Plan::with_customers) {
@@ -199,7 +199,7 @@ fn a_hundred_thousand_calls_lose_no_customer() {
             assert!(outcome.faults >= 58, "a kill every minute");
             let (called, cases) = (outcome.campaign_calls, outcome.cases);
             assert!(called > 100 && cases > 100, "agents call and open cases");
-            assert!(outcome.opt_outs > 0, "some want no more calls");
+            assert!(outcome.opt_outs > 0, "some customers opt out");
             sum += outcome.calls;
         }
         next += together;
@@ -214,7 +214,7 @@ fn a_day_with_a_kill_every_five_minutes_leaves_nothing_behind() {
     let began = std::time::Instant::now();
     let outcome = run(Plan::long(1, 24));
     println!(
-        "{} h simulated in {:.0} s: {} calls, {} talked, {} kills; longest, ms: {:?}",
+        "{} h simulated in {:.0} s: {} calls, {} connected, {} kills; longest, ms: {:?}",
         outcome.lasted_ms / 3_600_000,
         began.elapsed().as_secs_f64(),
         outcome.calls,

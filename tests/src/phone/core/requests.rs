@@ -95,7 +95,7 @@ impl Core {
         let mut record = {
             let mut old = from.lock();
             old.order.retain(|id| id != call_id);
-            old.calls.remove(call_id).expect("calls are kept")
+            old.calls.remove(call_id).expect("known Call-ID")
         };
         record.audio.set_remote(None);
         record.audio = self.audio_at(self.local.ip());
@@ -110,7 +110,7 @@ impl Core {
         self.light.get_or_init(|| light.clone());
         if let Link::Udp(socket) = &self.link {
             let room = socket2::SockRef::from(socket).set_recv_buffer_size(4 << 20);
-            room.expect("the system gives as much as it allows");
+            room.expect("SO_RCVBUF succeeds");
         }
     }
 

@@ -89,7 +89,7 @@ fn one(
     if hearing == Hearing::Advert {
         heard.dial("2");
     }
-    call.wait(DEADLINE, |_| hearing.is_heard(&heard)).unwrap_or_else(|| panic!("{hearing:?} is never heard"));
+    call.wait(DEADLINE, |_| hearing.is_heard(&heard)).unwrap_or_else(|| panic!("{hearing:?} is never played"));
     // Answer at different points of the audio.
     std::thread::sleep(late);
     let still = hearing.is_heard(&heard);
@@ -106,7 +106,7 @@ fn one(
         agent_ms: first(&offer.audio(), "the agent hears the caller"),
         caller_ms: first(&heard, "the caller hears the agent"),
     };
-    assert!(still, "{hearing:?} was over when the agent answered");
+    assert!(still, "{hearing:?} had ended when the agent answered");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends");
     bridged
@@ -167,7 +167,7 @@ fn bridge(rounds: usize) {
         let kind = format!("{:?}", one.hearing).to_lowercase();
         kinds.entry(kind).or_default().push(*one);
     }
-    kinds.insert("whatever he hears".to_owned(), all.clone());
+    kinds.insert("any audio".to_owned(), all.clone());
     println!("from the agent's 200 to the first packet of the other party, ms:");
     for (kind, ones) in &kinds {
         let agent = ones.iter().map(|one| one.agent_ms).collect::<Vec<f64>>();
@@ -182,13 +182,13 @@ fn bridge(rounds: usize) {
             );
         }
     }
-    assert_eq!(kinds.len(), ALL.len() + 1, "each was heard by somebody");
+    assert_eq!(kinds.len(), ALL.len() + 1, "every kind of audio was measured");
     for one in &all {
         let longest = one.agent_ms.max(one.caller_ms);
         latency::record("two-way audio", Duration::from_secs_f64(longest.max(0.0) / 1_000.0), BROKEN);
     }
     let records =
-        eventually(DEADLINE, "each call has its record", || api.cdrs().filter(|rows| rows.len() >= all.len()));
+        eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= all.len()));
     let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((records.len(), answered.count()), (all.len(), all.len()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -253,7 +253,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
         }
         let offered = device.calls().len() - before;
         println!(
-            "stopped for {stall_ms} ms: all {} talk {} ms later, {} offered anew",
+            "stopped for {stall_ms} ms: all {} connected {} ms later, {} offered again",
             calls.len(),
             began.elapsed().as_millis(),
             offered - calls.len()
@@ -262,7 +262,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
         wait_ready(&api);
     }
     let wanted = 2 * callers.len();
-    let records = eventually(DEADLINE, "each call has its record", || api.cdrs().filter(|rows| rows.len() >= wanted));
+    let records = eventually(DEADLINE, "every call has a CDR", || api.cdrs().filter(|rows| rows.len() >= wanted));
     assert_eq!(records.len(), wanted);
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");

@@ -36,9 +36,9 @@ fn start_with(change: impl FnOnce(&mut String)) -> Cluster {
     Cluster::start_with("races.toml", |folder| {
         tone::write_wav(&folder.join("sales.wav"), SALES_HZ, SALES_S);
         let file = folder.join("races.toml");
-        let mut text = std::fs::read_to_string(&file).expect("the site is there");
+        let mut text = std::fs::read_to_string(&file).expect("the site file exists");
         change(&mut text);
-        std::fs::write(&file, text).expect("the folder is ours");
+        std::fs::write(&file, text).expect("writable directory");
     })
 }
 
@@ -137,45 +137,45 @@ fn an_agent_is_told_whose_call_it_is_before_he_hears_the_caller() {
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
-    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent is told whose call it is");
+    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent hears the announcement");
     assert_eq!(agent_state(&api, "b1").as_deref(), Some("talking"));
     call.audio().forget();
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller goes on hearing music");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller still hears music");
     offer.wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ)).expect("then the agent hears the caller");
     let bridged = answered.elapsed();
-    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("and the caller the agent");
+    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("the caller hears the agent");
     println!("an announcement of {SALES_S} s: bridged after {bridged:?}");
     assert!(bridged >= Duration::from_secs(u64::from(SALES_S)), "{bridged:?}");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
 
-    println!("a key cuts it short");
+    println!("a DTMF digit skips the announcement");
     let call = caller.call(cluster.service(2), "4010");
     let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     offer.answer();
     let answered = Instant::now();
-    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent is told whose call it is");
+    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent hears the announcement");
     offer.audio().dial("1");
     offer.wait(DEADLINE, |_| offer.audio().hears(CALLER_HZ)).expect("the agent hears the caller");
-    latency::record("bridged by key", answered.elapsed(), Duration::from_secs(SALES_S.into()));
+    latency::record("bridged after DTMF", answered.elapsed(), Duration::from_secs(SALES_S.into()));
 
-    println!("a caller who leaves in the announcement");
+    println!("the caller hangs up during the announcement");
     offer.hang_up();
     call.ended(DEADLINE).expect("the caller's leg ends too");
     let call = caller.call(cluster.service(4), "4010");
     let offer = agent.incoming(2, DEADLINE).expect("the call is offered");
     offer.answer();
-    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent is told whose call it is");
+    offer.wait(DEADLINE, |_| offer.audio().hears(SALES_HZ)).expect("the agent hears the announcement");
     call.hang_up();
     let ended = latency::measure(Duration::from_secs(2), "the offer ends", || offer.ended(Duration::ZERO));
     assert!(ended.ended_by_peer);
     let records =
-        eventually(DEADLINE, "the records are there", || records_of(&api, "5550001").filter(|rows| rows.len() == 3));
+        eventually(DEADLINE, "the CDRs are written", || records_of(&api, "5550001").filter(|rows| rows.len() == 3));
     let answered = |row: &Value| row["disposition"] == "answered" && !row["agent"].is_null();
     assert!(records.iter().all(answered), "{records:#?}");
     let talked = records.iter().filter_map(|row| row["talk_ms"].as_u64());
     let longest = talked.max().unwrap_or(0);
-    assert!(longest >= 1_000 * u64::from(SALES_S), "talk counts from the answer");
+    assert!(longest >= 1_000 * u64::from(SALES_S), "talk time starts at the answer");
     wait_ready(&api, 7);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -196,10 +196,10 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
         let offer = one.incoming(round, DEADLINE).expect("the call is offered");
         let left = Instant::now();
         call.hang_up();
-        let ended = offer.ended(DEADLINE).expect("the phone is told").ended;
+        let ended = offer.ended(DEADLINE).expect("the offer is cancelled").ended;
         times.push(ended.expect("it ended").saturating_duration_since(left));
     }
-    show("caller leaves, the agent's phone stops ringing", times);
+    show("caller hangs up, the agent's phone stops ringing", times);
     assert_eq!(figure(&api, "one", "missed"), Some(0));
 
     let mut times = Vec::new();
@@ -214,7 +214,7 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
         rung[round % 5].answer();
         for (place, other) in rung.iter().enumerate() {
             if place != round % 5 {
-                let ended = other.ended(DEADLINE).expect("the phone is told").ended;
+                let ended = other.ended(DEADLINE).expect("the offer is cancelled").ended;
                 times.push(ended.expect("it ended").saturating_duration_since(answered));
             }
         }
@@ -226,7 +226,7 @@ fn phones_stop_ringing_when_caller_leaves_or_other_answers() {
     assert_eq!(figure(&api, "all", "missed"), Some(0));
 
     match capture.and_then(Capture::finish) {
-        None => println!("no capture is possible here; these were the phones' own times"),
+        None => println!("packet capture is unavailable; these times were measured at the phones"),
         Some(seen) => {
             let leaves = IpAddr::from([127, 0, 0, 84]);
             let (first, five) = (one.address().ip(), all.address().ip());
@@ -268,11 +268,11 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
     // The second caller waits while the agent still hears the notice about the first.
     let waits = second.call(cluster.service(3), "4008");
     let speaks = offer.wait(DEADLINE, |_| is_speech(&offer));
-    assert_eq!(speaks.expect("somebody speaks").phase, Phase::Up);
-    let records = eventually(DEADLINE, "the record does not wait for the words", || {
+    assert_eq!(speaks.expect("the notice is played").phase, Phase::Up);
+    let records = eventually(DEADLINE, "the CDR is written without waiting for the notice", || {
         records_of(&api, "5550003").filter(|rows| !rows.is_empty())
     });
-    let view = offer.ended(DEADLINE).expect("then the exchange hangs up");
+    let view = offer.ended(DEADLINE).expect("the PBX hangs up after the notice");
     assert!(view.ended_by_peer);
     let (answered, ended) = (view.answered.expect("it answered"), view.ended);
     let told = ended.expect("it ended") - answered;
@@ -283,36 +283,36 @@ fn agent_who_answers_too_late_hears_that_caller_left() {
 
     let next = one.incoming(1, DEADLINE).expect("the next caller is offered");
     let began = next.view().began;
-    assert!(began >= ended.expect("it ended"), "not before that leg is over");
+    assert!(began >= ended.expect("it ended"), "the next offer waits for that leg to end");
     println!("the next caller rang {:?} later", began - ended.expect("it ended"));
     next.answer();
-    next.wait(DEADLINE, |_| next.audio().hears(CALLER_HZ)).expect("the agent hears him");
+    next.wait(DEADLINE, |_| next.audio().hears(CALLER_HZ)).expect("the agent hears the next caller");
     waits.hang_up();
     next.ended(DEADLINE).expect("the agent's leg ends too");
     assert_eq!(figure(&api, "one", "missed"), Some(0));
     assert_eq!(figure(&api, "one", "answered"), Some(1));
     assert_eq!(figure(&api, "one", "abandoned"), Some(1));
-    let agents = api.list("/v1/figures?of=agent").expect("the node answers");
+    let agents = api.list("/v1/figures?of=agent").expect("the node responds");
     let own = |row: &&Value| row["name"].as_str().is_some_and(|name| name.ends_with("r1"));
     let r1 = agents.iter().find(own);
     assert_eq!(r1.map(|row| &row["missed"]), Some(&Value::from(0)), "{r1:?}");
 
-    println!("four of five answer when the call is another's");
+    println!("four of five agents answer after another has taken the call");
     let call = first.call(cluster.service(2), "4009");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let rung = eventually(DEADLINE, "five phones ring", || Some(all.calls()).filter(|calls| calls.len() == 5));
     rung[2].answer();
     for (place, other) in rung.iter().enumerate().filter(|(place, _)| *place != 2) {
-        other.wait(DEADLINE, |_| is_speech(other)).unwrap_or_else(|| panic!("agent {place} is told"));
-        assert!(other.ended(DEADLINE).expect("and let go").ended_by_peer);
+        other.wait(DEADLINE, |_| is_speech(other)).unwrap_or_else(|| panic!("agent {place} hears no notice"));
+        assert!(other.ended(DEADLINE).expect("the late agent's leg ends").ended_by_peer);
     }
-    eventually(DEADLINE, "they are ready and the other talks", || {
+    eventually(DEADLINE, "four agents are ready and one is talking", || {
         let agents = api.list("/v1/agents")?;
         let all = || agents.iter().filter(|agent| agent["queues"][0] == "all");
         let count = |state: &str| all().filter(|agent| agent["state"] == state).count();
         ((count("ready"), count("talking")) == (4, 1)).then_some(())
     });
-    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("the caller hears the one who was first");
+    call.wait(DEADLINE, |_| call.audio().hears(AGENT_HZ)).expect("the caller hears the first agent to answer");
     call.hang_up();
     rung[2].ended(DEADLINE).expect("the agent's leg ends too");
     assert_eq!(figure(&api, "all", "missed"), Some(0));
@@ -339,7 +339,7 @@ fn assert_one_outcome_per_offer(api: &Api, answered: usize) {
         let last = history.trim_start_matches("offered missed ");
         assert!(
             matches!(last, "" | "offered bridged " | "offered ") && history != "offered ",
-            "an offer is taken or missed: {call} was {history}"
+            "an offer is answered or missed: {call} was {history}"
         );
     }
     let steps: String = histories.into_values().collect();
@@ -380,7 +380,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
             .enumerate()
             .map(|(n, phone)| phone.call(cluster.service((race + n) % 6), &format!("42{n:02}")))
             .collect();
-        let offers = eventually(DEADLINE, "every agent is rung", || {
+        let offers = eventually(DEADLINE, "every agent's phone rings", || {
             let rung = agents.calls().into_iter().skip(earlier);
             let latest: BTreeMap<_, _> = rung.map(|offer| (offer.view().peer, offer)).collect();
             (latest.len() == RACERS).then(|| Vec::from_iter(latest.into_values()))
@@ -408,10 +408,10 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
         }
         wait_ready(&api, 7 + RACERS);
     }
-    let rows = eventually(DEADLINE, "there is a record of each call", || {
+    let rows = eventually(DEADLINE, "every call has a CDR", || {
         api.cdrs().filter(|rows| rows.len() >= RACES * RACERS)
     });
-    assert_eq!(rows.len(), RACES * RACERS, "and one only");
+    assert_eq!(rows.len(), RACES * RACERS, "exactly one CDR per call");
     let answered = rows.iter().filter(|row| row["disposition"] == "answered");
     let abandoned = rows.iter().filter(|row| row["disposition"] == "abandoned");
     let (answered, abandoned) = (answered.count(), abandoned.count());

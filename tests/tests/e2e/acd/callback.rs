@@ -12,10 +12,10 @@ const RINGING_HZ: u32 = 425;
 fn cluster(words: &str) -> Cluster {
     Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let more = format!("music = \"hold.wav\"\ncallback_key = \"1\"\n{words}");
         let text = text.replacen("music = \"hold.wav\"\n", &more, 1);
-        std::fs::write(&file, text).expect("the folder is ours");
+        std::fs::write(&file, text).expect("writable directory");
     })
 }
 
@@ -26,16 +26,16 @@ fn take(cluster: &Cluster, caller: &Phone) -> Value {
     let audio = call.audio();
     call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("music after the greeting");
     audio.dial("1");
-    let parted = call.ended(DEADLINE).expect("the exchange hangs up");
+    let parted = call.ended(DEADLINE).expect("the PBX hangs up");
     assert!(parted.ended_by_peer);
-    eventually(DEADLINE, "the callback stands", || cluster.any_api().list("/v1/callbacks")?.first().cloned())
+    eventually(DEADLINE, "the callback is listed", || cluster.any_api().list("/v1/callbacks")?.first().cloned())
 }
 
 /// Signs an agent in by feature code.
 fn sign_in(cluster: &Cluster, agent: &Phone) {
     let code = agent.call(cluster.service(1), "*11");
     assert!(code.answered(DEADLINE), "{:?}", code.view());
-    code.ended(DEADLINE).expect("the exchange hangs up");
+    code.ended(DEADLINE).expect("the PBX hangs up");
 }
 
 #[test]
@@ -55,13 +55,13 @@ fn caller_takes_callback_and_is_connected_to_free_agent() {
     sign_in(&cluster, &agent);
     let back = caller.incoming(1, DEADLINE).expect("the customer is dialled");
     back.answer();
-    let offer = agent.incoming(1, DEADLINE).expect("the agent is offered him");
+    let offer = agent.incoming(1, DEADLINE).expect("the agent is offered the call");
     offer.answer();
     offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the customer");
     back.wait(DEADLINE, |_| back.audio().hears(700)).expect("the customer hears the agent");
     back.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
-    let record = eventually(DEADLINE, "the record is there", || {
+    let record = eventually(DEADLINE, "the CDR is written", || {
         let rows = api.cdrs()?;
         let of = |row: &serde_json::Value| row["callback"] == stands["id"];
         rows.into_iter().find(of)
@@ -90,9 +90,9 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     let back = caller.incoming(1, DEADLINE).expect("the customer is dialled");
     let (exit, ..) = cluster.command(&["callback", "cancel", &id]);
     assert_eq!(exit, 0);
-    back.ended(DEADLINE).expect("his phone stops ringing");
+    back.ended(DEADLINE).expect("the customer's phone stops ringing");
     let agent_is = |wanted: &str| {
-        eventually(DEADLINE, "the agent is so", || {
+        eventually(DEADLINE, "the agent reaches the expected state", || {
             let agents = api.list("/v1/agents")?;
             let own = agents.into_iter().find(|agent| agent["id"] == "a2")?;
             (own["state"] == wanted).then_some(own)
@@ -109,19 +109,19 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     take(&cluster, &caller);
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    eventually(DEADLINE, "he is not called back", || {
+    eventually(DEADLINE, "the callback is cancelled", || {
         let rows = api.list("/v1/callbacks")?;
         rows.is_empty().then_some(())
     });
     let (exit, ..) = cluster.command(&["agent", "ready", "a2"]);
     assert_eq!(exit, 0);
-    let offer = agent.incoming(1, DEADLINE).expect("the agent is offered him");
+    let offer = agent.incoming(1, DEADLINE).expect("the agent is offered the call");
     offer.answer();
     offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the customer");
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
     take(&cluster, &caller);
-    let stands = eventually(DEADLINE, "the last callback stands", || api.list("/v1/callbacks")?.first().cloned());
+    let stands = eventually(DEADLINE, "the last callback is listed", || api.list("/v1/callbacks")?.first().cloned());
     let id = stands["id"].as_str().expect("an id");
     let gone = api.delete(&format!("/v1/callbacks/{id}"));
     assert_eq!(gone.map(|answer| answer.status), Ok(200));
@@ -143,21 +143,21 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     sign_in(&cluster, &agent);
 
     // First attempt: the agent hangs up before the customer answers.
-    let offer = agent.incoming(1, DEADLINE).expect("the agent is asked first");
+    let offer = agent.incoming(1, DEADLINE).expect("the agent is rung first");
     assert_eq!(caller.calls().len(), 1, "the customer is not dialled yet");
     offer.answer();
     let back = caller.incoming(1, DEADLINE).expect("then the customer is dialled");
-    offer.wait(DEADLINE, |_| offer.audio().hears(RINGING_HZ)).expect("the agent hears it ring");
+    offer.wait(DEADLINE, |_| offer.audio().hears(RINGING_HZ)).expect("the agent hears ringback");
     offer.hang_up();
     back.ended(DEADLINE).expect("the customer's phone stops ringing");
-    let rests = eventually(DEADLINE, "the callback rests", || {
+    let rests = eventually(DEADLINE, "the callback waits for a retry", || {
         let rows = api.list("/v1/callbacks")?;
         rows.into_iter().find(|row| row["state"] == "resting")
     });
     assert_eq!(rests["attempts"], 1, "{rests:#}");
 
     // Second attempt: the call connects.
-    let offer = agent.incoming(2, DEADLINE).expect("the agent is asked again");
+    let offer = agent.incoming(2, DEADLINE).expect("the agent is rung again");
     offer.answer();
     let back = caller.incoming(2, DEADLINE).expect("the customer is dialled again");
     back.answer();
@@ -165,7 +165,7 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     back.wait(DEADLINE, |_| back.audio().hears(700)).expect("the customer hears the agent");
     back.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
-    let records = eventually(DEADLINE, "both attempts are recorded", || {
+    let records = eventually(DEADLINE, "both attempts have a CDR", || {
         let rows = api.cdrs()?.into_iter();
         let own: Vec<Value> = rows.filter(|row| row["callback"] == stands["id"]).collect();
         (own.len() == 2).then_some(own)
@@ -178,7 +178,7 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     assert_eq!(records[1]["disposition"], "answered", "{:#}", records[1]);
     assert_eq!(records[1]["agent"], "a2", "{:#}", records[1]);
     assert_eq!(api.list("/v1/callbacks").map(|rows| rows.len()), Some(0));
-    let queues = api.list("/v1/figures").expect("the node answers");
+    let queues = api.list("/v1/figures").expect("the node responds");
     let figures = queues.first().expect("there is one queue");
     for (name, count) in [("offered", 2), ("answered", 1), ("callback_taken", 1)] {
         assert_eq!(figures[name], count, "{figures:#}");

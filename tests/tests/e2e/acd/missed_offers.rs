@@ -19,12 +19,12 @@ const QUIET: Duration = Duration::from_secs(8);
 fn start() -> Cluster {
     Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let text = text
             .replacen("ring_s = 3", "ring_s = 2", 1)
             .replacen("missed_max = 3", "missed_max = 2", 1)
             .replacen("wrap_s = 2", "wrap_s = 0", 1);
-        std::fs::write(&file, text).expect("the folder is ours");
+        std::fs::write(&file, text).expect("writable directory");
     })
 }
 
@@ -54,7 +54,7 @@ fn command(cluster: &Cluster, arguments: &[&str]) {
 fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
-    call.ended(DEADLINE).expect("the exchange hangs up");
+    call.ended(DEADLINE).expect("the PBX hangs up");
 }
 
 /// Calls the queue and waits for music on hold.
@@ -82,8 +82,8 @@ fn alarms(cluster: &Cluster) -> Option<Vec<Value>> {
 
 /// Asserts that the alarm has cleared everywhere. Others may remain, since callers are waiting and no agent is free.
 fn is_quiet(cluster: &Cluster) {
-    eventually(DEADLINE, "the alarm is over", || alarms(cluster)?.is_empty().then_some(()));
-    eventually(DEADLINE, "no check names it", || {
+    eventually(DEADLINE, "the alarm clears", || alarms(cluster)?.is_empty().then_some(()));
+    eventually(DEADLINE, "doctor no longer reports the alarm", || {
         let (_, out, _) = cluster.command(&["doctor"]);
         (!out.contains(CODE)).then_some(())
     });
@@ -91,7 +91,7 @@ fn is_quiet(cluster: &Cluster) {
 
 /// Checks that the alarm names the agent, over HTTP and on the command line.
 fn is_alarmed(cluster: &Cluster) {
-    let all = eventually(DEADLINE, "there is an alarm", || alarms(cluster).filter(|all| !all.is_empty()));
+    let all = eventually(DEADLINE, "the alarm is raised", || alarms(cluster).filter(|all| !all.is_empty()));
     assert_eq!(all.len(), 1, "{all:#?}");
     let what = all[0]["what"].as_str().unwrap_or_default();
     assert!(what.contains("a1") && what.contains("missed 2"), "{what}");
@@ -125,26 +125,26 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
         Terminal::start(&command, 24, 80)
     };
 
-    println!("both callers ring out at the only agent, who is paused then");
+    println!("both callers ring out at the only agent, who is then paused");
     let x_call = wait_in_queue(&cluster, &x, 1);
     let y_call = wait_in_queue(&cluster, &y, 4);
     let standing = [("5550010".to_owned(), 1), ("5550020".to_owned(), 2)];
     command(&cluster, &["agent", "sign-in", "a1"]);
     let missed = miss_two(&first, 0);
-    assert_eq!(missed, ["5550010", "5550020"], "who was missed is passed over for the other");
+    assert_eq!(missed, ["5550010", "5550020"], "a missed caller is skipped in favour of the other");
     let shown = wait_state(&cluster, "a1", "paused");
     assert_eq!(shown["reason"], "missed 2", "{shown:#}");
-    assert_eq!(places(&cluster), standing, "the callers keep their places");
+    assert_eq!(places(&cluster), standing, "the callers keep their positions");
     for call in [&x_call, &y_call] {
         call.audio().forget();
-        call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller hears music still");
+        call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller still hears music");
     }
 
-    println!("supervisors are told: over HTTP, on the console, by the command line, by event");
+    println!("supervisors are notified via the API, console, CLI and event stream");
     is_alarmed(&cluster);
     let text = console.wait(DEADLINE, |text| text.contains("a1 was set to Not ready: missed 2"));
     println!("{}", text.unwrap_or_else(|| panic!("the console:\n{}", console.text())));
-    let event = eventually(DEADLINE, "there is an event", || {
+    let event = eventually(DEADLINE, "agent.missed is emitted", || {
         while let Ok(Some(event)) = events.poll() {
             if event["type"] == "agent.missed" {
                 return Some(event);
@@ -154,25 +154,25 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
     });
     assert_eq!((&event["entity"], &event["missed"]), (&"a1".into(), &2.into()), "{event:#}");
 
-    println!("the leader dies: pause, alarm and places stand");
+    println!("the leader is killed: the pause, alarm and positions survive");
     let leader = cluster.leader();
     cluster.kill(leader);
     let shown = wait_state(&cluster, "a1", "paused");
     assert_eq!(shown["reason"], "missed 2", "{shown:#}");
-    eventually(DEADLINE, "there is the alarm of the agent", || (alarms(&cluster)?.len() == 1).then_some(()));
-    assert_eq!(places(&cluster), standing, "the callers keep their places");
+    eventually(DEADLINE, "the alarm is still raised", || (alarms(&cluster)?.len() == 1).then_some(()));
+    assert_eq!(places(&cluster), standing, "the callers keep their positions");
     let rung = first.calls().len();
     std::thread::sleep(QUIET);
-    assert_eq!(first.calls().len(), rung, "nobody rings a paused agent");
+    assert_eq!(first.calls().len(), rung, "a paused agent is not rung");
     cluster.restart(leader);
 
-    println!("one key at the phone, and the agent is offered the first caller again");
+    println!("after the ready feature code, the agent is offered the first caller again");
     feature_code(&first, cluster.service(2), "*14");
     let offer = first.incoming(rung + 1, DEADLINE).expect("offered again");
-    assert_eq!(offer.view().peer, "5550010", "at his old place");
+    assert_eq!(offer.view().peer, "5550010", "the caller kept the first position");
     is_quiet(&cluster);
 
-    println!("missed once more: he is offered to another, and not to the first again");
+    println!("after another miss, the caller is offered to the second agent only");
     command(&cluster, &["agent", "sign-in", "a2"]);
     let to_second = second.incoming(0, DEADLINE).expect("offered to the other agent");
     // The second agent was free when the second caller's turn came; the first caller follows.
@@ -180,15 +180,15 @@ fn agent_who_misses_offers_is_paused_and_returns_by_one_key() {
     to_second.answer();
     to_second.wait(DEADLINE, |_| to_second.audio().hears(520)).expect("the second agent talks with the second caller");
     to_second.hang_up();
-    y_call.ended(DEADLINE).expect("that call is over");
-    let to_second = second.incoming(1, DEADLINE).expect("the first caller comes to the second agent");
+    y_call.ended(DEADLINE).expect("the call ends");
+    let to_second = second.incoming(1, DEADLINE).expect("the first caller is offered to the second agent");
     assert_eq!(to_second.view().peer, "5550010");
-    assert_eq!(first.calls().len(), rung + 2, "who missed him is passed over");
+    assert_eq!(first.calls().len(), rung + 2, "the agent who missed the caller is skipped");
     to_second.answer();
     x_call.wait(DEADLINE, |_| x_call.audio().hears(700)).expect("the first caller talks with the second agent");
     to_second.hang_up();
-    x_call.ended(DEADLINE).expect("that call is over");
-    let figures = cluster.any_api().list("/v1/figures").expect("a node answers");
+    x_call.ended(DEADLINE).expect("the call ends");
+    let figures = cluster.any_api().list("/v1/figures").expect("a node responds");
     assert_eq!(figures[0]["missed"], 3, "{:#}", figures[0]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

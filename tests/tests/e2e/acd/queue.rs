@@ -31,7 +31,7 @@ fn wait_state(api: &Api, id: &str, state: &str) {
 fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().counts().received > 0).expect("it is confirmed by a tone");
+    call.wait(DEADLINE, |_| call.audio().counts().received > 0).expect("a confirmation tone plays");
     call.hang_up();
     call.ended(DEADLINE).expect("the call ends");
 }
@@ -40,7 +40,7 @@ fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
 fn whole_confirmation(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
-    assert!(call.ended(DEADLINE).expect("the exchange hangs up").ended_by_peer, "{code}");
+    assert!(call.ended(DEADLINE).expect("the PBX hangs up").ended_by_peer, "{code}");
     assert!(call.audio().counts().received > 0, "{code} is confirmed by a tone");
 }
 
@@ -65,15 +65,15 @@ fn one_caller_and_two_agents_through_everything() {
         (queues.first()?["waiting"] == 1).then_some(())
     });
 
-    println!("the agent signs in and misses the offer: the caller keeps its place");
+    println!("the agent signs in and misses the offer: the caller keeps its position");
     whole_confirmation(&agent, cluster.service(0), "*11");
     let offer = agent.incoming(1, DEADLINE).expect("the call is offered");
     wait_state(&api, "a1", "offered");
     offer.ended(DEADLINE).expect("the offer ends after ring_s");
     assert_eq!(call.view().phase, Phase::Up, "the caller is still there");
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("with music");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the music continues");
 
-    println!("the next agent gets the caller and answers: bridged at once");
+    println!("the next agent is offered the caller and answers: bridged immediately");
     feature_code(&second, cluster.service(1), "*11");
     let offer = second.incoming(1, DEADLINE).expect("offered to the other agent");
     offer.answer();
@@ -87,7 +87,7 @@ fn one_caller_and_two_agents_through_everything() {
     feature_code(&second, cluster.service(1), "*12");
     wait_state(&api, "a2", "signed_out");
 
-    println!("pause, ready, sign out, by code and by command");
+    println!("pause, ready and sign-out, by feature code and by CLI");
     feature_code(&agent, cluster.service(0), "*13");
     wait_state(&api, "a1", "paused");
     feature_code(&agent, cluster.service(0), "*14");
@@ -100,19 +100,19 @@ fn one_caller_and_two_agents_through_everything() {
     feature_code(&agent, cluster.service(0), "*12");
     wait_state(&api, "a1", "signed_out");
 
-    println!("a caller who gives up leaves cleanly");
+    println!("an abandoned call is cleaned up");
     let call = caller.call(cluster.service(5), "4008");
     assert!(call.answered(DEADLINE));
     call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the music is heard");
     call.hang_up();
-    eventually(DEADLINE, "the figures add up", || {
+    eventually(DEADLINE, "the stats add up", || {
         let figures = api.get("/v1/figures").ok()?.json;
         let row = figures_of(&figures, "main")?;
         let value = |name: &str| row[name].as_u64().unwrap_or(u64::MAX);
         (value("offered") == 2 && value("answered") == 1 && value("abandoned") == 1 && value("waiting") == 0)
             .then_some(())
     });
-    let rows = api.cdrs().expect("the node answers");
+    let rows = api.cdrs().expect("the node responds");
     let queued: Vec<&Value> = rows.iter().filter(|row| !row["queue"].is_null()).collect();
     assert_eq!(queued.len(), 2, "{queued:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -150,8 +150,8 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     assert_eq!(served.iter().collect::<BTreeSet<_>>().len(), CALLERS, "each once: {served:?}");
     assert_eq!(served.len(), CALLERS, "none twice: {served:?}");
 
-    let mut rows = eventually(DEADLINE, "there are 50 records", || api.cdrs().filter(|rows| rows.len() >= CALLERS));
-    assert_eq!(rows.len(), CALLERS, "as many records as calls");
+    let mut rows = eventually(DEADLINE, "50 CDRs are written", || api.cdrs().filter(|rows| rows.len() >= CALLERS));
+    assert_eq!(rows.len(), CALLERS, "one CDR per call");
     assert!(rows.iter().all(|row| row["disposition"] == "answered"), "{rows:#?}");
     let time = |row: &Value, name: &str| row[name].as_str().unwrap_or_default().to_owned();
     rows.sort_by_key(|row| time(row, "queued_at"));
@@ -168,38 +168,38 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     }
     println!("served in the order of arrival: {order:?}");
 
-    eventually(DEADLINE, "the last wrap-up is over and counted", || {
+    eventually(DEADLINE, "the last wrap-up has ended and is counted", || {
         let agents = api.list("/v1/agents")?;
         agents.iter().all(|a| a["state"] == "ready").then_some(())
     });
     let figures =
-        figures_of(&api.get("/v1/figures").expect("the node answers").json, "main").expect("the queue has figures");
+        figures_of(&api.get("/v1/figures").expect("the node responds").json, "main").expect("the queue has stats");
     let (code, out, err) = cluster.command(&["--output", "json", "figures"]);
     assert_eq!(code, 0, "{err}");
     let printed: Value = serde_json::from_str(&out).expect("valid JSON");
-    let printed = figures_of(&printed, "main").expect("the queue has figures");
+    let printed = figures_of(&printed, "main").expect("the queue has stats");
     for name in ["offered", "answered", "abandoned", "overflowed", "callback_taken", "node_lost"] {
         let metric = format!("strowger_queue_{name}_total");
         let metric = api.metric(&metric, &[("queue", "main")]).unwrap_or(0.0);
         let wanted: u64 = if matches!(name, "offered" | "answered") { 50 } else { 0 };
-        assert_eq!(figures[name].as_u64(), Some(wanted), "{name} by HTTP: {figures:#}");
-        assert_eq!(printed[name].as_u64(), Some(wanted), "{name} by command: {printed:#}");
+        assert_eq!(figures[name].as_u64(), Some(wanted), "{name} via the API: {figures:#}");
+        assert_eq!(printed[name].as_u64(), Some(wanted), "{name} via the CLI: {printed:#}");
         assert!((metric - wanted as f64).abs() < 0.5, "{name} in metrics: {metric}");
     }
-    println!("service level, waits and history are the same wherever they are read");
-    let intervals = api.get("/v1/figures/intervals?by=quarter").expect("the node answers").json;
+    println!("service level, wait times and history agree across all interfaces");
+    let intervals = api.get("/v1/figures/intervals?by=quarter").expect("the node responds").json;
     let quarters = intervals.as_array().cloned().unwrap_or_default();
     for name in
         ["offered", "answered", "answered_in_target", "answered_wait_ms", "talk_ms", "wrap_ms", "offers", "missed"]
     {
         let live = figures[name].as_u64();
-        assert_eq!(printed[name].as_u64(), live, "{name} by command");
+        assert_eq!(printed[name].as_u64(), live, "{name} via the CLI");
         let history: u64 = quarters.iter().filter_map(|row| row[name].as_u64()).sum();
-        assert_eq!(Some(history), live, "{name} by quarters: {intervals:#}");
+        assert_eq!(Some(history), live, "{name} by interval: {intervals:#}");
     }
     for name in ["sl_formula", "sl_permille", "asa_ms", "aht_ms", "wait_p90_ms"] {
         assert!(!figures[name].is_null(), "{name}: {figures:#}");
-        assert_eq!(printed[name], figures[name], "{name} by command");
+        assert_eq!(printed[name], figures[name], "{name} via the CLI");
     }
     let metric = |name: &str| api.metric(name, &[("queue", "main")]).unwrap_or(-1.0);
     let in_target = figures["answered_in_target"].as_u64().unwrap_or(0) as f64;
@@ -207,9 +207,9 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     assert!((metric("strowger_queue_wait_seconds_count") - 50.0).abs() < 0.5);
     let waited = figures["answered_wait_ms"].as_u64().unwrap_or(0) as f64 / 1_000.0;
     assert!((metric("strowger_queue_wait_seconds_sum") - waited).abs() < 0.000_5);
-    let agents = api.list("/v1/figures?of=agent").expect("the node answers");
+    let agents = api.list("/v1/figures?of=agent").expect("the node responds");
     let by_agents: u64 = agents.iter().filter_map(|row| row["answered"].as_u64()).sum();
-    assert_eq!(by_agents, 50, "each answer is one agent's: {agents:#?}");
+    assert_eq!(by_agents, 50, "each answered call belongs to one agent: {agents:#?}");
     let permille = figures["sl_permille"].as_u64().unwrap_or(0);
     let level = format!(" {}%", permille / 10);
 
@@ -229,6 +229,6 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     });
     println!("{}", text.unwrap_or_else(|| panic!("the console shows 50:\n{}", console.text())));
     console.send("q");
-    assert_eq!(console.ended(DEADLINE), Some(0), "q ends the console");
+    assert_eq!(console.ended(DEADLINE), Some(0), "q quits the console");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

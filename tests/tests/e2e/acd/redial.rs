@@ -20,7 +20,7 @@ const B: &str = "5550020";
 fn start() -> Cluster {
     Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let all = "queues = [\"main\", \"forgetful\", \"brief\"]";
         let mut text = text.replace("queues = [\"main\"]", all);
         for (number, queue, keeps_s) in [("4009", "forgetful", 0), ("4010", "brief", BRIEF.as_secs())] {
@@ -35,7 +35,7 @@ fn start() -> Cluster {
             "\n[[trunk]]\nname = \"town\"\ndestinations = [\"sip:127.0.0.82:5070\"]\n\
              sources = [\"127.0.0.82/31\"]\nauth = \"ip\"\nchannels = 30\nqualify_s = 0\n",
         );
-        std::fs::write(&file, text).expect("the folder is ours");
+        std::fs::write(&file, text).expect("writable directory");
     })
 }
 
@@ -83,7 +83,7 @@ fn position(cluster: &Cluster, from: &str) -> Option<u64> {
 }
 
 fn wait_position(cluster: &Cluster, from: &str, place: Option<u64>) {
-    eventually(DEADLINE, &format!("{from} stands at {place:?}"), || (position(cluster, from) == place).then_some(()));
+    eventually(DEADLINE, &format!("{from} is at position {place:?}"), || (position(cluster, from) == place).then_some(()));
 }
 
 /// Calls `number` through the service address with index `service`, and waits for music on hold.
@@ -112,10 +112,10 @@ fn redial(
     between(cluster);
     let back = call(cluster, &cast.a, again, number);
     let places = [A, B].map(|from| position(cluster, from));
-    println!("  A called again: A stands at {:?}, B at {:?}", places[0], places[1]);
+    println!("  A redialled: A is at position {:?}, B at {:?}", places[0], places[1]);
     let served = cast.serve(cluster);
     for one in [stays, back] {
-        let view = one.ended(DEADLINE).expect("served and hung up on");
+        let view = one.ended(DEADLINE).expect("the agent serves the call and hangs up");
         assert!(view.ended_by_peer, "{view:?}");
     }
     // The reported positions must match the order of service.
@@ -126,7 +126,7 @@ fn redial(
 
 /// The dispositions of the calls from a number, oldest first.
 fn dispositions(cluster: &Cluster, from: &str, records: usize) -> Vec<String> {
-    let rows = eventually(DEADLINE, "each call has its record", || {
+    let rows = eventually(DEADLINE, "each call has a CDR", || {
         let rows = cluster.any_api().cdrs()?;
         let own = rows.into_iter().filter(|row| row["from"] == from);
         let own: Vec<Value> = own.collect();
@@ -142,20 +142,20 @@ fn caller_who_calls_again_soon_keeps_the_position() {
     let mut cluster = start();
     let cast = Cast::new(&cluster);
 
-    println!("with the switch on");
+    println!("with redial_s at its default");
     let served = redial(&mut cluster, &cast, "4008", (1, 2), |_| {});
-    assert_eq!(served, [A, B], "A has the old place again");
+    assert_eq!(served, [A, B], "A regains its position");
     assert_eq!(dispositions(&cluster, A, 2), ["abandoned", "answered"]);
 
-    println!("with the switch off");
+    println!("with redial_s = 0");
     let served = redial(&mut cluster, &cast, "4009", (1, 2), |_| {});
-    assert_eq!(served, [B, A], "A stands behind B");
+    assert_eq!(served, [B, A], "A is behind B");
 
-    println!("later than the place is kept");
+    println!("after the redial window has expired");
     let served = redial(&mut cluster, &cast, "4010", (1, 2), |_| {
         std::thread::sleep(BRIEF + Duration::from_millis(500));
     });
-    assert_eq!(served, [B, A], "A stands behind B");
+    assert_eq!(served, [B, A], "A is behind B");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -171,12 +171,12 @@ fn kept_position_outlives_its_node() {
         all.find(|at| (cluster.holder(cluster.service(*at)) == victim) == own).expect("each node holds addresses")
     };
 
-    println!("A hangs up, and the node, the leader, is killed");
+    println!("A hangs up, then its node, the leader, is killed");
     let at = (of(&cluster, true), of(&cluster, false));
     let served = redial(&mut cluster, &cast, "4008", at, |cluster| {
         cluster.kill(victim);
     });
-    assert_eq!(served, [A, B], "A has the old place again");
+    assert_eq!(served, [A, B], "A regains its position");
     assert_eq!(dispositions(&cluster, A, 2), ["abandoned", "answered"]);
     cluster.restart(victim);
     eventually(DEADLINE, "the node holds addresses again", || {
@@ -185,7 +185,7 @@ fn kept_position_outlives_its_node() {
         (own.count() > 0).then_some(())
     });
 
-    println!("the node is killed while A waits, who hangs up then and calls again");
+    println!("the node is killed while A is waiting; A then hangs up and redials");
     let (own, other) = (of(&cluster, true), of(&cluster, false));
     let waits = call(&cluster, &cast.a, own, "4008");
     wait_position(&cluster, A, Some(1));
@@ -193,15 +193,15 @@ fn kept_position_outlives_its_node() {
     wait_position(&cluster, B, Some(2));
     waits.audio().forget();
     cluster.kill(victim);
-    waits.wait(DEADLINE, |_| waits.audio().hears(MUSIC_HZ)).expect("A hears music still");
+    waits.wait(DEADLINE, |_| waits.audio().hears(MUSIC_HZ)).expect("A still hears music");
     waits.hang_up();
     wait_position(&cluster, B, Some(1));
     let back = call(&cluster, &cast.a, other, "4008");
     assert_eq!(position(&cluster, A), Some(1));
     assert_eq!(position(&cluster, B), Some(2));
-    assert_eq!(cast.serve(&cluster), [A, B], "A has the old place again");
+    assert_eq!(cast.serve(&cluster), [A, B], "A regains its position");
     for one in [stays, back] {
-        one.ended(DEADLINE).expect("served and hung up on");
+        one.ended(DEADLINE).expect("the agent serves the call and hangs up");
     }
     assert_eq!(dispositions(&cluster, A, 4), ["abandoned", "answered", "abandoned", "answered"]);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

@@ -120,10 +120,10 @@ fn shared(records: &[Value]) -> Vec<&Value> {
 
 fn figures_add_up(cluster: &Cluster, records: &[Value]) {
     let figures = cluster.any_api().list("/v1/figures");
-    let figures = figures.expect("a node answers");
+    let figures = figures.expect("a node responds");
     for queue in QUEUES {
         let row = figures.iter().find(|row| row["name"] == queue);
-        let row = row.unwrap_or_else(|| panic!("{queue} has figures"));
+        let row = row.unwrap_or_else(|| panic!("{queue} has stats"));
         let value = |name: &str| row[name].as_u64().expect("a number");
         let parts = ["answered", "abandoned", "overflowed", "callback_taken", "node_lost", "waiting"];
         println!(
@@ -143,7 +143,7 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
             let is_answer = figures.is_some_and(|names| names.iter().any(|name| name == "answered"));
             is_answer && fact["queue"] == queue
         });
-        assert_eq!(value("answered"), answered.count() as u64, "{queue}: the records tell the same");
+        assert_eq!(value("answered"), answered.count() as u64, "{queue}: the CDRs match the stats");
     }
 }
 
@@ -189,12 +189,12 @@ fn centre(load: &Load) {
         let devices = running.iter().chain([&agents]);
         devices.flat_map(Running::given_up).collect::<Vec<_>>()
     };
-    assert!(over.is_some(), "who waits or talks still: {:#?}, and whom SIPp gave up: {:#?}", left(), given_up());
+    assert!(over.is_some(), "calls still live: {:#?}; calls aborted by SIPp: {:#?}", left(), given_up());
     let _ = within_time(PATIENCE, || (made().1 >= total).then_some(()));
     for (queue, callers) in QUEUES.iter().zip(&running) {
         let counts = callers.counts();
         println!(
-            "callers of {queue}: {} called, {} served or told the end, {} not",
+            "callers of {queue}: {} called, {} completed, {} did not",
             counts.created,
             counts.successful,
             counts.created - counts.successful
@@ -203,7 +203,7 @@ fn centre(load: &Load) {
     drop(running);
 
     eventually(DEADLINE, "every agent is ready again", || (agents_in(&cluster, "ready")? == AGENTS).then_some(()));
-    let records = cluster.any_api().cdrs().expect("a node answers");
+    let records = cluster.any_api().cdrs().expect("a node responds");
     let mut by_call: BTreeMap<&str, usize> = BTreeMap::new();
     let mut by_disposition: BTreeMap<&str, usize> = BTreeMap::new();
     for record in &records {
@@ -211,9 +211,9 @@ fn centre(load: &Load) {
         *by_call.entry(text("call")).or_default() += 1;
         *by_disposition.entry(text("disposition")).or_default() += 1;
     }
-    println!("{} records: {by_disposition:?}", records.len());
+    println!("{} CDRs: {by_disposition:?}", records.len());
     let twice: Vec<_> = by_call.iter().filter(|(_, count)| **count > 1).collect();
-    assert!(twice.is_empty(), "more than one record: {twice:?}");
+    assert!(twice.is_empty(), "duplicate CDRs: {twice:?}");
     let overlaps = overlaps(&records);
     assert!(overlaps.is_empty(), "agents in two calls: {overlaps:#?}");
     let shared = shared(&records);
@@ -226,8 +226,8 @@ fn centre(load: &Load) {
     let (told, double): (Vec<_>, Vec<_>) =
         agent_calls.doubles.iter().partition(|one| kills.iter().any(|at| (0.0..AFTERMATH_S).contains(&(one.at - at))));
     println!(
-        "{} offers; second calls at an agent's phone: {}, and {} while the end of a call lost \
-         with its node was under way",
+        "{} offers; double offers to an agent's phone: {}, plus {} while a call lost with its node was \
+         being cleared",
         agent_calls.offers,
         double.len(),
         told.len()

@@ -28,13 +28,13 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
     let cluster = Cluster::single_with("basic.toml", |folder| {
         tone::write_wav(&folder.join("advert.wav"), ADVERT_HZ, 2);
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let more = "music = \"hold.wav\"\nlanguage = \"en\"\nannounce_s = 5\n\
                     announce_position = true\nadvert_key = \"2\"\nadvert = \"advert.wav\"\n\
                     exit_key = \"0\"\nexit = \"queue:second\"\n";
         let text = text.replacen("music = \"hold.wav\"\n", more, 1);
         let second = "\n[[queue]]\nname = \"second\"\nmusic = \"hold.wav\"\n";
-        std::fs::write(&file, text + second).expect("the folder is ours");
+        std::fs::write(&file, text + second).expect("writable directory");
     });
     let api = cluster.any_api();
     let caller = Phone::new(IpAddr::from([127, 0, 0, 84]), "5550001", "", 440);
@@ -45,11 +45,11 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
     let began = Instant::now();
     audio.forget();
     call.wait(DEADLINE, |_| is_speech(&audio.heard(GLANCE), [MUSIC_HZ, ADVERT_HZ]))
-        .expect("after 5 s somebody says where he stands");
-    println!("he was told his place after {} ms", began.elapsed().as_millis());
-    assert!(began.elapsed() >= Duration::from_secs(2), "not at once");
+        .expect("the position is announced after 5 s");
+    println!("position announced after {} ms", began.elapsed().as_millis());
+    assert!(began.elapsed() >= Duration::from_secs(2), "not immediately");
     audio.forget();
-    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("then the music goes on");
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("the music resumes");
 
     audio.dial("2");
     call.wait(DEADLINE, |_| audio.hears(ADVERT_HZ)).expect("the advert on request");
@@ -58,13 +58,13 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
         let own = calls.iter().find(|one| one["from"] == "5550001")?;
         (own["queue"] == queue).then(|| own["position"].as_u64()).flatten()
     };
-    assert_eq!(place("main"), Some(1), "the place is kept");
+    assert_eq!(place("main"), Some(1), "the position is kept");
     // DTMF via SIP INFO.
     assert_eq!(call.info("application/dtmf-relay", "Signal=2\r\nDuration=160\r\n"), Some(200));
     audio.dial("0");
-    eventually(DEADLINE, "he waits in the other queue", || place("second"));
+    eventually(DEADLINE, "the caller is in the second queue", || place("second"));
     call.hang_up();
-    let record = eventually(DEADLINE, "the record is there", || {
+    let record = eventually(DEADLINE, "the CDR is written", || {
         let rows = api.cdrs()?;
         rows.into_iter().find(|row| row["from"] == "5550001")
     });
@@ -90,18 +90,18 @@ const LATER_HZ: u32 = 900;
 fn music_that_was_not_there_yet_is_heard_when_it_comes() {
     let cluster = Cluster::start("basic.toml");
     let node = cluster.leader() % 3 + 1;
-    println!("node {node} can keep no sound file");
+    println!("node {node} cannot store audio files");
     let blobs = cluster.dir().join(format!("n{node}/data/blobs"));
     let aside = blobs.with_file_name("blobs.aside");
-    std::fs::rename(&blobs, &aside).expect("the node has sound files");
-    std::fs::write(&blobs, "in the way").expect("a temporary folder is writable");
+    std::fs::rename(&blobs, &aside).expect("the blob directory exists");
+    std::fs::write(&blobs, "in the way").expect("writable directory");
 
     let folder = cluster.site_folder();
     tone::write_wav(&folder.join("later.wav"), LATER_HZ, 3);
-    let text = std::fs::read_to_string(folder.join("basic.toml")).expect("the site is there");
+    let text = std::fs::read_to_string(folder.join("basic.toml")).expect("readable site file");
     let site = folder.join("later.toml");
     let text = text.replace("hold.wav", "later.wav");
-    std::fs::write(&site, text).expect("a temporary folder is writable");
+    std::fs::write(&site, text).expect("writable directory");
     let (code, _, err) = cluster.command(&["site", "apply", site.to_str().expect("ASCII")]);
     assert_eq!(code, 0, "{err}");
 
@@ -110,16 +110,16 @@ fn music_that_was_not_there_yet_is_heard_when_it_comes() {
     let caller = Phone::new(IpAddr::from([127, 0, 0, 82]), "5550001", "", 500);
     let call = caller.call(*held.expect("every node holds addresses"), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    eventually(DEADLINE, "the node says that the music is missing", || {
+    eventually(DEADLINE, "the node logs the missing music", || {
         let music = |event: &serde_json::Value| {
             let text = event.to_string();
             text.contains("audio file missing") && text.contains("Music(")
         };
         cluster.log(node).iter().any(music).then_some(())
     });
-    assert!(!call.audio().hears(LATER_HZ), "nobody can play it");
+    assert!(!call.audio().hears(LATER_HZ), "the music cannot be played yet");
 
-    println!("it can again, and fetches the file");
+    println!("storage is restored and the node fetches the file");
     std::fs::remove_file(&blobs).expect("the test wrote it");
     std::fs::rename(&aside, &blobs).expect("the test moved it");
     call.wait(DEADLINE, |_| call.audio().hears(LATER_HZ))

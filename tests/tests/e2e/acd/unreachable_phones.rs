@@ -12,7 +12,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 fn start() -> Cluster {
     Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let rule = "music = \"hold.wav\"\nskills = \"lang>=2\"\n";
         let mut text = text.replacen("music = \"hold.wav\"\n", rule, 1);
         for (id, level) in [("a1", 3), ("a2", 2)] {
@@ -23,7 +23,7 @@ fn start() -> Cluster {
             "\n[[agent]]\nid = \"a3\"\nextension = \"1003\"\nqueues = [\"main\"]\n\
              skills = {lang = 1}\n",
         );
-        std::fs::write(&file, text).expect("the folder is ours");
+        std::fs::write(&file, text).expect("writable directory");
     })
 }
 
@@ -69,8 +69,8 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     phones[0].set_policy(Policy::Silent);
     let silent = Instant::now();
     let shown = wait_state(&cluster, "a1", "no_phone");
-    println!("a silent phone: no_phone after {:?}", silent.elapsed());
-    println!("the reason shown: {}", shown["reason"]);
+    println!("unresponsive phone: no_phone after {:?}", silent.elapsed());
+    println!("reported reason: {}", shown["reason"]);
     let caller = Phone::new(address, "5550005", "", 440);
     let call = caller.call(cluster.service(4), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -81,12 +81,12 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
         let row = rows.iter().find(|row| row["queue"] == "main")?;
         row["offers"].as_u64()
     };
-    assert_eq!(offers(), Some(0), "nobody is offered to a silent phone");
-    assert_eq!(phones[2].calls().len(), 0, "nor to who lacks the skill");
+    assert_eq!(offers(), Some(0), "an unresponsive phone gets no offers");
+    assert_eq!(phones[2].calls().len(), 0, "an agent without the skill gets no offers");
 
     // The second agent signs in and is then paused: qualified, but unavailable.
     command(&cluster, &["agent", "sign-in", "a2"]);
-    let rung = phones[1].incoming(0, DEADLINE).expect("the next is offered");
+    let rung = phones[1].incoming(0, DEADLINE).expect("the second agent is offered the call");
     wait_state(&cluster, "a2", "offered");
     rung.hang_up();
     command(&cluster, &["agent", "pause", "a2"]);
@@ -94,15 +94,15 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
 
     phones[0].set_policy(Policy::Ring);
     let speaks = Instant::now();
-    let offer = phones[0].incoming(0, DEADLINE).expect("offered to him at once");
-    println!("it answers again: offered after {:?}", speaks.elapsed());
+    let offer = phones[0].incoming(0, DEADLINE).expect("the first agent is offered the call immediately");
+    println!("the phone responds again: offered after {:?}", speaks.elapsed());
     offer.answer();
     offer.wait(DEADLINE, |_| offer.audio().hears(440)).expect("the agent hears the caller");
     wait_state(&cluster, "a1", "talking");
 
     let calls = cluster.any_api().list("/v1/calls").expect("a list");
     let own = calls.iter().find(|row| row["from"] == "5550005");
-    let id = own.and_then(|row| row["id"].as_str()).expect("it is live");
+    let id = own.and_then(|row| row["id"].as_str()).expect("the call is live");
     let told = cluster.command_list(&["why", id]);
     assert_eq!(told.len(), 2, "one for each assignment: {told:#?}");
     for (one, winner) in told.iter().zip(["a2", "a1"]) {
@@ -129,11 +129,11 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     }
     call.hang_up();
     offer.ended(DEADLINE).expect("the agent's leg ends too");
-    eventually(DEADLINE, "the call has its record", || {
+    eventually(DEADLINE, "the CDR is written", || {
         let records = cluster.any_api().cdrs()?;
         records.iter().any(|one| one["call"] == id).then_some(())
     });
     let after = cluster.command_list(&["why", id]);
-    assert_eq!(after, told, "also after the call's end");
+    assert_eq!(after, told, "unchanged after the call ends");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -32,7 +32,7 @@ fn recorded(nodes: u8, mut environment: Vec<(String, String)>) -> (Cluster, Stri
     let cluster = Cluster::sized_in(nodes, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture") + SITE;
-        std::fs::write(path, site).expect("the folder is writable");
+        std::fs::write(path, site).expect("writable directory");
         environment
     });
     let callee = Phone::new([127, 0, 0, 82].into(), "1002", &cluster.password("1002"), 620);
@@ -41,7 +41,7 @@ fn recorded(nodes: u8, mut environment: Vec<(String, String)>) -> (Cluster, Stri
     let caller = Phone::at(([127, 0, 0, 50], 5070).into(), CALLER, "", 440);
     caller.call(cluster.service(0), "4001").ended(DEADLINE).expect("the callee hangs up");
     let id = cluster.command_list(&["recording", "list"])[0]["id"].as_str().map(str::to_owned);
-    (cluster, id.expect("it was recorded"), callee)
+    (cluster, id.expect("a recording"), callee)
 }
 
 fn show(cluster: &Cluster, id: &str) -> Value {
@@ -81,7 +81,7 @@ fn text(path: &Path) -> String {
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn s3_archive_is_reached_by_playback_hold_and_erasure() {
-    let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("a folder"));
+    let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("temp dir"));
     let (cluster, id, phone) = recorded(3, SeaweedFs::environment(folder.path()));
     let store = SeaweedFs::start(&program, folder.path());
     let name = archived(&cluster, &id);
@@ -109,7 +109,7 @@ fn s3_archive_is_reached_by_playback_hold_and_erasure() {
 
 #[test]
 fn erasure_waits_for_object_lock_and_deletes_every_version() {
-    let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("a folder"));
+    let (program, folder) = (SeaweedFs::install(), tempfile::tempdir().expect("temp dir"));
     let (cluster, id, _phone) = recorded(1, SeaweedFs::environment(folder.path()));
     let store = SeaweedFs::start(&program, folder.path());
     store.enable_object_lock();
@@ -118,7 +118,7 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
     store.set_legal_hold(&name, "ON");
     assert_eq!(store.versions(&name), 2);
     assert_eq!(cluster.command(&["customer", "erase", "--number", CALLER, "--yes"]).0, 0);
-    eventually(DEADLINE, "the alarm quotes the store", || {
+    eventually(DEADLINE, "the alarm includes the S3 error", || {
         cluster.command(&["alarm", "list", "--json"]).1.contains("AccessDenied: Access Denied").then_some(())
     });
     let is_pending = || cluster.command(&["customer", "erasures"]).1.contains(&name);
@@ -132,7 +132,7 @@ fn erasure_waits_for_object_lock_and_deletes_every_version() {
 
 #[test]
 fn local_copies_stay_until_the_directory_works() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let [share, backup, key] = ["share", "backup", "key"].map(|name| folder.path().join(name));
     let (mut cluster, id, _phone) = recorded(3, vec![("STROWGER__ARCHIVE__DIRECTORY".to_owned(), text(&share))]);
     eventually(DEADLINE, "the alarm", || has_alarm(&cluster).then_some(()));
@@ -141,11 +141,11 @@ fn local_copies_stay_until_the_directory_works() {
         verb("backup", &cluster.node_file(1), &["--recordings", "--to", &text(&backup), "--key-to", &text(&key)]);
     assert_eq!((taken.0, taken.2.as_str()), (0, ""));
 
-    std::fs::create_dir(&share).expect("the folder is writable");
+    std::fs::create_dir(&share).expect("writable directory");
     let object = share.join(archived(&cluster, &id));
     assert_eq!(assert_plays(&cluster.api(1), &id), size);
     eventually(DEADLINE, "the alarm clears", || (!has_alarm(&cluster)).then_some(()));
-    std::fs::write(&object, "OggS").expect("the folder is writable");
+    std::fs::write(&object, "OggS").expect("writable directory");
     let corrupt = cluster.api(1).get(&format!("/v1/recordings/{id}/sound")).expect("node 1 is up");
     assert!(corrupt.status == 503 && corrupt.json.to_string().contains("checksum"), "{}", corrupt.json);
     assert_eq!(cluster.api(1).delete(&format!("/v1/recordings/{id}")).map(|answer| answer.status), Ok(200));

@@ -30,7 +30,7 @@ pub(crate) struct Offsite {
 
 impl Offsite {
     pub(crate) fn new() -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let archive = folder.path().join("archive");
         std::fs::create_dir(&archive).expect("writable");
         let settings = [("DIRECTORY", text(&archive)), ("INTERVAL_S", "1")];
@@ -223,7 +223,7 @@ fn a_broken_archive_is_named_and_not_restored_as_whole() {
     let read = |path: &Path| std::fs::read(path).expect("an object");
     assert!(log.iter().all(|path| !String::from_utf8_lossy(&read(path)).contains("Confidential")));
     let [.., middle, tail] = &log[..] else { panic!("{log:?}") };
-    let name = |path: &Path| text(path.strip_prefix(&root).expect("below it")).to_owned();
+    let name = |path: &Path| text(path.strip_prefix(&root).expect("under the archive root")).to_owned();
     let remove = |path: &Path| std::fs::remove_file(path).expect("removed");
     let truncate = |path: &Path| std::fs::write(path, &read(path)[..60]).expect("written");
     let exchange = |path: &Path| std::fs::write(path, read(tail)).expect("written");

@@ -41,7 +41,7 @@ pub(crate) fn leave_message(caller: &Phone, cluster: &Cluster) {
     call.audio().dial("#");
     std::thread::sleep(Duration::from_millis(3_500));
     call.audio().dial("#");
-    eventually(DEADLINE, "the message is there", || {
+    eventually(DEADLINE, "the voicemail is saved", || {
         let messages = cluster.api(1).list("/v1/mailboxes/1004")?;
         (messages.len() == 1).then_some(())
     });
@@ -67,7 +67,7 @@ pub(crate) fn text(path: &Path) -> &str {
 }
 
 pub(crate) fn flip(path: &Path) {
-    let mut bytes = std::fs::read(path).expect("a file of the backup");
+    let mut bytes = std::fs::read(path).expect("readable backup file");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     std::fs::write(path, bytes).expect("written");
@@ -77,8 +77,8 @@ pub(crate) fn flip(path: &Path) {
 fn a_backup_of_a_running_cluster_becomes_another_one() {
     let mut cluster = Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("it was copied there");
-        std::fs::write(&file, text + MAILBOX).expect("the folder is writable");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
+        std::fs::write(&file, text + MAILBOX).expect("writable directory");
     });
     let csv = cluster.site_folder().join("more.csv");
     std::fs::write(&csv, "extension,password\n2001,precious\n").expect("written");
@@ -101,25 +101,25 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert!(talking.answered(DEADLINE), "{:?}", talking.view());
     let waiting = caller.call(service, "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
-    eventually(DEADLINE, "two calls live and two are recorded", || {
+    eventually(DEADLINE, "two calls are live and two have CDRs", || {
         let (calls, cdrs) = (cluster.api(1).list("/v1/calls")?, cluster.api(1).cdrs()?);
         (calls.len() == 2 && cdrs.len() == 2).then_some(())
     });
 
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let (to, key) = (folder.path().join("backup"), folder.path().join("key"));
     let own = cluster.dir().join("n1/node.toml");
     let taken = verb("backup", &own, &["--to", text(&to), "--key-to", text(&key)]);
     println!("{}", taken.1.trim());
     assert_eq!(taken.0, 0, "{}", taken.2);
-    eventually(DEADLINE, "every node knows when it was taken", || {
+    eventually(DEADLINE, "the backup time is replicated", || {
         let shown = cluster.api(2).get("/v1/cluster").ok()?.json;
         (shown["backup_at"].is_string() && shown["key_saved"] == true).then_some(())
     });
     let mut names: Vec<PathBuf> =
-        std::fs::read_dir(folder.path()).expect("a folder").map(|entry| entry.expect("listed").path()).collect();
+        std::fs::read_dir(folder.path()).expect("readable directory").map(|entry| entry.expect("listed").path()).collect();
     names.sort();
-    assert_eq!(names, [to.clone(), key.clone()], "no draft stays behind");
+    assert_eq!(names, [to.clone(), key.clone()], "no temporary files remain");
     let again = verb("backup", &own, &["--to", text(&to)]);
     assert_eq!(again.0, 1, "{}", again.2);
     assert!(again.2.contains("SW0112"), "{}", again.2);
@@ -128,11 +128,11 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert_eq!(
         manifest["manifest"]["files"].as_array().map(Vec::len),
         Some(4),
-        "rows, two sounds of the site, and the message"
+        "rows, two audio files of the site, and the voicemail"
     );
     let daily = folder.path().join("new/daily");
     let added = verb("backup", &own, &["--keep", "3", "--to", text(&daily)]);
-    assert_eq!(added.0, 0, "the folders are made: {}", added.2);
+    assert_eq!(added.0, 0, "missing directories are created: {}", added.2);
     // The backup did not disturb any call.
     assert!(talking.view().ended.is_none() && waiting.view().ended.is_none());
     talking.hang_up();
@@ -140,8 +140,8 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     cluster.stop();
 
     // A corrupt backup is rejected, and the error names the file.
-    let blob = std::fs::read_dir(to.join("blobs")).expect("sound files").next();
-    let blob = blob.expect("one").expect("listed").path();
+    let blob = std::fs::read_dir(to.join("blobs")).expect("audio files").next();
+    let blob = blob.expect("a blob").expect("listed").path();
     for victim in [to.join("rows"), to.join("manifest.json"), blob] {
         flip(&victim);
         let target = folder.path().join("refused");
@@ -150,7 +150,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
         assert_eq!(refused.0, 5, "{}", refused.2);
         assert!(refused.2.contains("SW0113"), "{}", refused.2);
         assert!(refused.2.contains(text(&victim)), "{}", refused.2);
-        assert!(!target.join("data").exists(), "nothing was begun");
+        assert!(!target.join("data").exists(), "no data directory was created");
         flip(&victim);
     }
 
@@ -165,7 +165,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let mistaken = verb("restore", &file, &words);
     assert_eq!(mistaken.0, 1, "{}", mistaken.2);
     assert!(mistaken.2.contains("SW0116"), "{}", mistaken.2);
-    assert!(!home.join("data").exists(), "nothing was begun");
+    assert!(!home.join("data").exists(), "no data directory was created");
     let restored = verb("restore", &file, &["--from", text(&to), "--key", text(&key)]);
     println!("{}", restored.1.trim());
     assert_eq!(restored.0, 0, "{}", restored.2);
@@ -176,16 +176,16 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
 
     let first = Daemon::run(&file, 1);
     let api = first.api();
-    let shown = api.get("/v1/cluster").expect("answers").json;
+    let shown = api.get("/v1/cluster").expect("the node responds").json;
     let old = &manifest["manifest"]["cluster"];
-    assert_ne!(&shown["id"], old, "it is another cluster");
-    assert_eq!(shown["key_saved"], false, "it has another key");
-    let records = api.cdrs().expect("records");
+    assert_ne!(&shown["id"], old, "the cluster id is new");
+    assert_eq!(shown["key_saved"], false, "the cluster key is new");
+    let records = api.cdrs().expect("CDRs");
     let mut ends: Vec<&str> = records.iter().filter_map(|row| row["disposition"].as_str()).collect();
     ends.sort_unstable();
     assert_eq!(ends, ["abandoned", "answered", "node_lost", "node_lost"], "{records:#?}");
     assert_eq!(api.list("/v1/calls").expect("calls").len(), 0);
-    let figures = api.list("/v1/figures").expect("figures");
+    let figures = api.list("/v1/figures").expect("stats");
     let main = figures.iter().find(|row| row["name"] == "main").expect("main");
     assert_eq!(main["offered"], 2, "{main}");
     assert_eq!((&main["abandoned"], &main["node_lost"]), (&1.into(), &1.into()));
@@ -196,7 +196,7 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let joined = verb("join", &second, &["--token", &token]);
     assert_eq!(joined.0, 0, "{}", joined.2);
     let second = Daemon::run(&second, 2);
-    eventually(DEADLINE, "both vote", || {
+    eventually(DEADLINE, "both nodes are voters", || {
         let nodes = second.api().list("/v1/nodes")?;
         let up = nodes.iter().filter(|node| node["state"] == "up").count();
         let learners = nodes.iter().any(|node| node["role"] == "learner");
@@ -215,13 +215,13 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     assert!(greeted.answered(DEADLINE), "{:?}", greeted.view());
     greeted
         .wait(DEADLINE, |_| greeted.audio().hears(strowger_tests::cluster::GREETING_HZ))
-        .expect("the sound files came along");
+        .expect("the audio files were restored");
     greeted.hang_up();
     hears_message(&owner, cluster.service(1));
 
     // A node of the old cluster, started at its old address, reaches no other node.
     let old = Process::spawn(&strowger_tests::daemon::command("run", &cluster.node_file(3)));
-    eventually(DEADLINE, "it finds strangers at the addresses of its peers", || {
+    eventually(DEADLINE, "the old node logs a cluster mismatch", || {
         let log = cluster.log(3);
         let refused = |event: &Value| event.to_string().contains("SW0440");
         log.iter().any(refused).then_some(())
@@ -250,7 +250,7 @@ const ROW_BYTES: u64 = (FIELDS * FIELD_BYTES) as u64;
 
 /// Writes customers with random, poorly compressible fields.
 fn large_customers(path: &Path, from: u64, dice: &mut Dice) {
-    let file = std::fs::File::create(path).expect("a temporary folder is writable");
+    let file = std::fs::File::create(path).expect("writable directory");
     let mut file = std::io::BufWriter::new(file);
     let fields: String = (1..=FIELDS).map(|n| format!(",field{n}")).collect();
     writeln!(file, "id,name,number{fields}").expect("written");
@@ -290,7 +290,7 @@ fn gigabytes_are_backed_up_and_restored() {
     let last = format!("C{:09}", files * FILE_ROWS - 1);
     let shown = |url: &Daemon| {
         let customer = url.api().get(&format!("/v1/customers/{last}"));
-        customer.expect("a node answers").json["fields"].to_string()
+        customer.expect("a node responds").json["fields"].to_string()
     };
     let before = shown(first.daemon());
 
@@ -307,7 +307,7 @@ fn gigabytes_are_backed_up_and_restored() {
     println!("{said}\nrestored in {} s", took.as_secs());
     let began = Instant::now();
     let restored = Daemon::run(&file, 1);
-    println!("and serves {} ms later", began.elapsed().as_millis());
+    println!("serving {} ms later", began.elapsed().as_millis());
     assert_eq!(shown(&restored), before);
     assert!(before.len() as u64 > ROW_BYTES, "{before}");
     assert_eq!(restored.end(), Some(0));

@@ -30,10 +30,10 @@ fn the_record(cluster: &Cluster, from: &str) -> Value {
     };
     let mut found = Vec::new();
     for api in cluster.apis() {
-        let rows = latency::measure(RECORD_MAX, &format!("the record is at {}", api.base()), || {
+        let rows = latency::measure(RECORD_MAX, &format!("the CDR is on {}", api.base()), || {
             api.cdrs().map(fitting).filter(|rows| !rows.is_empty())
         });
-        assert_eq!(rows.len(), 1, "one call, one record: {rows:#?}");
+        assert_eq!(rows.len(), 1, "one CDR per call: {rows:#?}");
         found.extend(rows);
     }
     assert!(found.windows(2).all(|pair| pair[0] == pair[1]), "nodes disagree: {found:#?}");
@@ -65,7 +65,7 @@ fn two_baresip_phones_at_different_nodes() {
         answers: true,
         ..account
     });
-    eventually(DEADLINE, "both are registered, as every node sees it", || {
+    eventually(DEADLINE, "every node lists both registrations", || {
         let both = cluster.apis().iter().all(|api| api.list("/v1/registrations").is_some_and(|rows| rows.len() == 2));
         both.then_some(())
     });
@@ -85,21 +85,21 @@ fn two_baresip_phones_at_different_nodes() {
         let legs = calls.first()?["legs"].as_array()?.clone();
         legs.iter().any(|leg| leg["state"].as_str() == Some("held")).then_some(())
     };
-    eventually(DEADLINE, "a leg is shown as held", held);
+    eventually(DEADLINE, "a leg is reported as held", held);
     let before = b.tenths_of(440);
     a.resume();
-    eventually(DEADLINE, "no leg is held any more", || held().is_none().then_some(()));
+    eventually(DEADLINE, "no leg is held", || held().is_none().then_some(()));
     eventually(DEADLINE, "1004 hears the tone again", || (b.tenths_of(440) >= before + 20).then_some(()));
     // Without a sound card baresip stops recording when it holds, but it still counts packets.
     eventually(DEADLINE, "1003 receives again", || a.bit_rates().filter(|&(_, received)| received > 60_000));
-    println!("held, shown as held, resumed, and the audio came back");
+    println!("held, reported as held, resumed, and audio restored");
 
     a.hang_up();
     assert!(b.wait_for("CALL_CLOSED", DEADLINE), "{:?}", b.events());
     let record = the_record(&cluster, "1003");
     assert_eq!(record["disposition"], "answered", "{record:#}");
     assert!(record["talk_ms"].as_u64().is_some_and(|ms| ms >= 1_000), "{record:#}");
-    println!("one record, the same at every node:\n{record:#}");
+    println!("one CDR, identical on every node:\n{record:#}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -113,7 +113,7 @@ fn every_way_a_call_between_phones_can_go() {
     let (first, last) = (cluster.service(0), cluster.service(5));
 
     let stranger = Phone::new(address, "1005", "a wrong secret", 440);
-    assert!(matches!(stranger.register(first, 60), Some(401 | 403)), "a wrong secret is refused");
+    assert!(matches!(stranger.register(first, 60), Some(401 | 403)), "a wrong password is rejected");
     assert_eq!(a.register(first, 120), Some(200));
     assert_eq!(b.register(last, 120), Some(200));
 
@@ -126,7 +126,7 @@ fn every_way_a_call_between_phones_can_go() {
     b.set_policy(Policy::Ring);
     let call = a.call(first, "1006");
     call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("it rings");
-    let other = b.incoming(1, DEADLINE).expect("it rings there");
+    let other = b.incoming(1, DEADLINE).expect("the callee rings");
     call.hang_up();
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(487));
     assert!(other.ended(DEADLINE).expect("ringing stops").ended_by_peer);
@@ -138,32 +138,32 @@ fn every_way_a_call_between_phones_can_go() {
     let nobody = Phone::new(address, "anonymous", "", 440);
     assert!(matches!(status(nobody.call(first, "1006")), Some(401 | 403)));
 
-    println!("answered, held, resumed, hung up by the called side");
+    println!("answered, held, resumed, hung up by the callee");
     b.set_policy(Policy::Answer { after: Duration::from_millis(100), talk: None });
     let call = a.call(first, "1006");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = b.calls().pop().expect("it was answered there");
+    let other = b.calls().pop().expect("the callee answered");
     call.wait(DEADLINE, |_| call.audio().hears(620)).expect("a hears b");
     other.wait(DEADLINE, |_| other.audio().hears(440)).expect("b hears a");
     assert_ne!(call.view().peer_audio, other.view().peer_audio);
     assert_ne!(
         other.view().peer_audio.map(|peer| peer.port()),
         Some(call.audio().port()),
-        "the other end's audio address is hidden"
+        "the far end's media address is hidden"
     );
     assert_eq!(call.hold(), Some(200));
     other.audio().forget();
     assert_eq!(call.resume(), Some(200));
     other.wait(DEADLINE, |_| other.audio().hears(440)).expect("b hears a again");
     call.audio().dial("12#");
-    other.wait(DEADLINE, |_| other.audio().counts().digits == "12#").expect("digits pass");
+    other.wait(DEADLINE, |_| other.audio().counts().digits == "12#").expect("DTMF is relayed");
     assert_eq!(call.info("application/dtmf-relay", "Signal=5\r\nDuration=160\r\n"), Some(200));
     other.hang_up();
-    assert!(call.ended(DEADLINE).expect("the BYE passes").ended_by_peer);
+    assert!(call.ended(DEADLINE).expect("the BYE is relayed").ended_by_peer);
 
-    println!("one record for each call");
+    println!("one CDR per call");
     let wanted = ["busy", "abandoned", "answered"];
-    latency::measure(RECORD_MAX, "each call has its record", || {
+    latency::measure(RECORD_MAX, "each call has a CDR", || {
         let rows = cluster.api(1).cdrs()?;
         let to_b: Vec<&Value> = rows.iter().filter(|r| r["to"].as_str().is_some_and(|t| t.contains("1006"))).collect();
         let all = wanted.iter().all(|want| to_b.iter().filter(|r| r["disposition"] == *want).count() == 1);
@@ -198,14 +198,14 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     // Must beat the four seconds that a sole contact gets to respond.
     latency::record("busy", began.elapsed(), Duration::from_secs(3));
 
-    println!("sent to a wrong number by one phone, while the other one is unplugged");
+    println!("redirected to an unknown number by one phone, while the other one is unplugged");
     new.set_policy(Policy::Moved("9999"));
     let began = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
     // A contact that was unresponsive before gets only two seconds.
     latency::record("unavailable", began.elapsed(), Duration::from_secs(2));
-    latency::measure(RECORD_MAX, "the record names the number", || {
+    latency::measure(RECORD_MAX, "the CDR names the redirect target", || {
         let rows = cluster.api(2).cdrs()?;
         let mut wrong = rows.iter().map(|row| &row["not_forwarded"][0]);
         wrong.any(|one| one["to"] == "9999").then_some(())
@@ -215,5 +215,5 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     assert_eq!(new.register(cluster.service(4), 0), Some(200));
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
-    eventually(DEADLINE, "nobody is registered", || cluster.api(3).list("/v1/registrations")?.is_empty().then_some(()));
+    eventually(DEADLINE, "no registrations remain", || cluster.api(3).list("/v1/registrations")?.is_empty().then_some(()));
 }

@@ -45,7 +45,7 @@ fn diversion_routes_the_call_and_a_forward_presents_the_original_caller() {
     let cluster = Cluster::sized_in(1, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the fixture") + SITE;
-        std::fs::write(path, site).expect("the folder is writable");
+        std::fs::write(path, site).expect("writable directory");
         Vec::new()
     });
     let server = cluster.service(0);

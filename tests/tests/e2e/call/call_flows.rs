@@ -82,7 +82,7 @@ fn play<'f>(house: &House, flows: &'f [Flow]) -> Vec<&'f str> {
                 // A named thread per flow, so that panic messages identify the flow.
                 let own = thread::Builder::new().name(flow.name.clone());
                 let played = own.spawn_scoped(scope, move || (flow.play)(house));
-                let played = played.expect("the system has threads").join();
+                let played = played.expect("thread spawns").join();
                 println!("  {:>6} ms  {}", begun.elapsed().as_millis(), flow.name);
                 if played.is_err() {
                     failed.push(&*flow.name);
@@ -92,7 +92,7 @@ fn play<'f>(house: &House, flows: &'f [Flow]) -> Vec<&'f str> {
         };
         let players: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(player)).collect();
         let failed = players.into_iter().map(|player| player.join());
-        failed.flat_map(|failed| failed.expect("flows fail in threads of their own")).collect()
+        failed.flat_map(|failed| failed.expect("workers do not panic")).collect()
     })
 }
 

@@ -99,7 +99,7 @@ fn party_is_told_when_the_other_phone_has_died() {
     let rung = phone(&cluster, "1007", 700);
     leaving.call(server, "1007");
     let ring = rung.incoming(0, DEADLINE).expect("it rings");
-    eventually(DEADLINE, "a question to the caller", || (leaving.options_seen() > 0).then_some(()));
+    eventually(DEADLINE, "the caller is probed with OPTIONS", || (leaving.options_seen() > 0).then_some(()));
 
     // Two phones restart immediately. Another stays down and refuses connections. The last one's call has not been
     // answered yet.
@@ -115,11 +115,11 @@ fn party_is_told_when_the_other_phone_has_died() {
         assert!(told.ended_by_peer, "{number}: {told:?}");
     }
     let told = taken.ended(HALF_A_MINUTE);
-    assert!(told.is_some(), "nobody is there: {:?}", taken.view());
+    assert!(told.is_some(), "the silent caller's call was not released: {:?}", taken.view());
     let told = ring.ended(HALF_A_MINUTE);
-    assert!(told.is_some(), "it rings for nobody: {:?}", ring.view());
+    assert!(told.is_some(), "still ringing after the caller vanished: {:?}", ring.view());
     let waits = served.wait(HALF_A_MINUTE, |_| served.audio().hears(MUSIC_HZ));
-    waits.unwrap_or_else(|| panic!("the customer waits again: {:?}", served.view()));
+    waits.unwrap_or_else(|| panic!("the customer was not requeued: {:?}", served.view()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -139,6 +139,6 @@ fn phone_that_changes_its_call_without_pause_is_refused() {
     let refused = (0..3).any(|_| call.refer("999") == Some(500));
     assert!(refused, "a transfer is refused too");
     assert_eq!(call.view().phase, Phase::Up);
-    hears(&call, 620, "the call goes on");
+    hears(&call, 620, "the call continues");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -45,7 +45,7 @@ struct Carrier {
 }
 
 fn receive(socket: &UdpSocket, method: &str) -> (Message, SocketAddr) {
-    socket.set_read_timeout(Some(DEADLINE)).expect("set");
+    socket.set_read_timeout(Some(DEADLINE)).expect("the timeout is set");
     let mut bytes = [0; 4_096];
     loop {
         let (length, from) = socket.recv_from(&mut bytes).expect(method);

@@ -23,21 +23,21 @@ fn call_without_sdp_offer_outlives_its_node() {
     caller.offer_late();
     let talk = caller.call(dying, "1002");
     assert!(talk.answered(DEADLINE), "{:?}", talk.view());
-    let other = called.incoming(0, DEADLINE).expect("it was answered there");
+    let other = called.incoming(0, DEADLINE).expect("the callee answered");
     let hear = |what: &str| {
         for (end, hz) in [(&talk, 620), (&other, 440)] {
             end.wait(DEADLINE, |_| end.audio().hears(hz))
                 .unwrap_or_else(|| panic!("{hz} Hz is heard {what}: {:?}", end.view()));
         }
     };
-    hear("from the first");
+    hear("from the start");
 
     let waiting = phone(89, "1003", 500);
     waiting.offer_late();
     let wait = waiting.call(dying, "4008");
     assert!(wait.answered(DEADLINE), "{:?}", wait.view());
-    wait.wait(DEADLINE, |_| wait.audio().hears(GREETING_HZ)).expect("he is greeted");
-    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("then there is music");
+    wait.wait(DEADLINE, |_| wait.audio().hears(GREETING_HZ)).expect("the greeting plays");
+    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("music follows");
 
     // If the new owner had to answer again, another ACK would give it the caller's SDP. Withholding ACKs forces it to
     // rely on the dead node's state.
@@ -48,9 +48,9 @@ fn call_without_sdp_offer_outlives_its_node() {
     }
     println!("node {victim} is killed");
     cluster.kill(victim);
-    hear("after the death of its node");
-    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("the music goes on");
+    hear("after failover");
+    wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("the music continues");
     talk.hang_up();
-    other.ended(DEADLINE).expect("it is told");
+    other.ended(DEADLINE).expect("the callee is released");
     wait.hang_up();
 }

@@ -57,7 +57,7 @@ fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &s
         answers: true,
         ..account
     });
-    eventually(DEADLINE, "both are registered over connections", || {
+    eventually(DEADLINE, "both are registered over TCP or TLS", || {
         let rows = cluster.api(survivor).list("/v1/registrations")?;
         let wanted = format!("transport={transport}");
         let is_there = |user: &str| {
@@ -75,15 +75,15 @@ fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &s
             (a.tenths_of(620) >= heard_a + 10 && b.tenths_of(440) >= heard_b + 10).then_some(())
         });
     };
-    hear_on(&a, &b, "both hear each other");
+    hear_on(&a, &b, "two-way audio");
     let calls = cluster.api(survivor).list("/v1/calls").unwrap_or_default();
-    let is_secure = &calls.first().expect("they talk")["legs"][0]["secure_signalling"];
+    let is_secure = &calls.first().expect("a live call")["legs"][0]["secure_signalling"];
     assert_eq!(*is_secure, transport == "tls");
 
     cluster.kill(victim);
     let killed_at = Instant::now();
-    hear_on(&a, &b, "both hear each other after the node's death");
-    eventually(DEADLINE, "the call has a living owner", || {
+    hear_on(&a, &b, "two-way audio after failover");
+    eventually(DEADLINE, "the call has a new owner", || {
         let calls = cluster.api(survivor).list("/v1/calls")?;
         let node = calls.first()?["node"].clone();
         (strowger_tests::cluster::node_number(&node) != Some(victim)).then_some(())
@@ -91,7 +91,7 @@ fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &s
     b.hold();
     eventually(DEADLINE, "a leg is held", || (held_legs(cluster, survivor)? == 1).then_some(()));
     println!(
-        "  node {victim} died; a hold over a new connection was taken {} ms later",
+        "  node {victim} was killed; a hold over a new connection was accepted {} ms later",
         killed_at.elapsed().as_millis()
     );
     b.resume();
@@ -99,15 +99,15 @@ fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &s
     let (leaver, other) = if caller_leaves { (&mut a, &mut b) } else { (&mut b, &mut a) };
     leaver.hang_up();
     assert!(other.wait_for("CALL_CLOSED", DEADLINE), "{:?}", other.events());
-    let rows = eventually(DEADLINE, "there is a record", || {
+    let rows = eventually(DEADLINE, "the CDR is written", || {
         let rows = records(cluster, survivor);
         (rows.len() > before).then_some(rows)
     });
-    assert_eq!(rows.len(), before + 1, "one call, one record: {rows:#?}");
-    let record = rows.last().expect("there is one");
+    assert_eq!(rows.len(), before + 1, "one CDR per call: {rows:#?}");
+    let record = rows.last().expect("a CDR");
     assert_eq!(record["disposition"], "answered", "{record:#}");
     let told = record["talk_ms"].as_u64().unwrap_or(0);
-    assert!(told >= 2_000, "the talk on both nodes counts: {record:#}");
+    assert!(told >= 2_000, "talk time covers both nodes: {record:#}");
     if transport == "tcp" {
         is_called_where_it_listens(cluster, survivor, to);
     }
@@ -127,7 +127,7 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
         // The caller does not have to wait for the phone to reconnect.
         latency::record("  the phone is called", began.elapsed(), Duration::from_secs(3));
         talk.hang_up();
-        eventually(DEADLINE, "the call is over", || {
+        eventually(DEADLINE, "the call ends", || {
             let calls = cluster.api(node).list("/v1/calls")?;
             calls.is_empty().then_some(())
         });
@@ -137,7 +137,7 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
 /// Calls a TCP phone while its service address moves to another live node. The phone reconnects immediately, and must
 /// not be refused.
 fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
-    eventually(DEADLINE, "the addresses are where they stay", || {
+    eventually(DEADLINE, "the service addresses are balanced", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         let is_fair = nodes.iter().all(|node| {
             let held = node["service_addresses"].as_array();
@@ -151,7 +151,7 @@ fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
     assert_eq!(caller.options(server), Some(200), "the address is served");
     let called = Phone::over_tcp(called, server, user, &cluster.password(user));
     called.set_policy(Policy::Refuse(486));
-    eventually(DEADLINE, "it registers", || (called.registrations() > 0).then_some(()));
+    eventually(DEADLINE, "the phone registers", || (called.registrations() > 0).then_some(()));
     let (code, _, err) = cluster.command(&["node", "drain", "1"]);
     assert_eq!(code, 0, "{err}");
     let began = Instant::now();
@@ -188,10 +188,10 @@ fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
         .key("contact", &contact.to_string())
         .timeout(DEADLINE);
     // A node that was restarted may not have bound the address yet.
-    eventually(DEADLINE, "it registers", || (registration.run().successful == 1).then_some(()));
+    eventually(DEADLINE, "the phone registers", || (registration.run().successful == 1).then_some(()));
     let called = Sipp::new("stay", contact).tcp().short_messages();
     let called = called.timeout(DEADLINE).start();
-    eventually(DEADLINE, "it listens", || TcpListener::bind(contact).is_err().then_some(()));
+    eventually(DEADLINE, "the phone is listening", || TcpListener::bind(contact).is_err().then_some(()));
     let own = IpAddr::from([127, 0, 0, 74]);
     let caller = Phone::new(own, "1001", &cluster.password("1001"), 440);
     let talk = caller.call(calls_at, user);
@@ -203,8 +203,8 @@ fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
     talk.hang_up();
     let hung_up = Instant::now();
     // SIPp would send its answer on the lost connection.
-    eventually(DEADLINE, "it is told", || called.messages().contains("BYE sip:").then_some(()));
-    println!("  told {} ms after the end", hung_up.elapsed().as_millis());
+    eventually(DEADLINE, "the BYE arrives", || called.messages().contains("BYE sip:").then_some(()));
+    println!("  BYE received {} ms after the hang-up", hung_up.elapsed().as_millis());
     cluster.restart(victim);
 }
 

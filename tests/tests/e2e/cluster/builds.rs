@@ -21,7 +21,7 @@ fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
 
     // Patching a copy saves compiling a second daemon.
     let other = cluster.dir().join("strowgerd");
-    std::fs::copy(programs::path("strowgerd"), &other).expect("a temporary folder");
+    std::fs::copy(programs::path("strowgerd"), &other).expect("writable directory");
     let (_, matches, _) = run(Command::new("grep").args(["-aboF", fingerprint]).arg(&other).env("LC_ALL", "C"));
     for (offset, _) in matches.lines().filter_map(|line| line.split_once(':')) {
         let file = std::fs::File::options().write(true).open(&other).expect("our copy");
@@ -36,7 +36,7 @@ fn a_node_with_another_fingerprint_exits_and_raises_an_alarm() {
 
     let api = cluster.api(1);
     let await_alarm = |is_open: bool| {
-        eventually(DEADLINE, "the alarm follows", || {
+        eventually(DEADLINE, "the alarm reaches the expected state", || {
             let alarms = api.list("/v1/alarms")?;
             (alarms.iter().any(|alarm| alarm["code"] == "SW0428") == is_open).then_some(())
         });

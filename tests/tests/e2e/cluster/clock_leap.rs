@@ -19,7 +19,7 @@ fn a_leader_whose_clock_leaps_hands_over_and_nothing_expires() {
         clock = Some(own);
         environment
     });
-    let clock = clock.expect("made while starting");
+    let clock = clock.expect("set during start-up");
     let at = |host: u8| IpAddr::from([127, 0, 0, host]);
     let called = Phone::new(at(85), "1002", &cluster.password("1002"), 620);
     assert_eq!(called.register(cluster.service(1), 120), Some(200));
@@ -30,23 +30,23 @@ fn a_leader_whose_clock_leaps_hands_over_and_nothing_expires() {
     assert!(talk.answered(DEADLINE), "{:?}", talk.view());
 
     let leader = cluster.leader();
-    println!("the clock of node {leader}, which leads, leaps ahead by an hour");
+    println!("the clock of node {leader}, the leader, jumps forward by an hour");
     clock.leap(cluster.pid(leader), 1);
-    let heir = eventually(DEADLINE, "another node leads", || {
+    let heir = eventually(DEADLINE, "another node is leader", || {
         let heir = cluster.leader();
         (heir != leader).then_some(heir)
     });
     let told = cluster.log(leader);
     let alarm = told.iter().any(|line| line.to_string().contains("SW0405"));
-    assert!(alarm, "an alarm tells of the clock");
+    assert!(alarm, "the clock alarm is logged");
     let api = cluster.api(heir);
     let registered = api.list("/v1/registrations").expect("a node answers");
-    assert_eq!(registered.len(), 1, "it has an hour less two minutes: {registered:?}");
+    assert_eq!(registered.len(), 1, "the two-minute registration has not expired: {registered:?}");
     assert!(talk.view().ended.is_none(), "{:?}", talk.view());
     talk.hang_up();
-    ring.ended(DEADLINE).expect("it is told");
-    let record = eventually(DEADLINE, "the record is there", || api.cdrs()?.pop());
-    let ended = record["ended_at"].as_str().expect("a moment");
+    ring.ended(DEADLINE).expect("the callee is released");
+    let record = eventually(DEADLINE, "the CDR is written", || api.cdrs()?.pop());
+    let ended = record["ended_at"].as_str().expect("a timestamp");
     let late = Moment::real().plus(HALF_HOUR_S).text();
     assert!(ended < late.as_str(), "{record}");
 
@@ -56,5 +56,5 @@ fn a_leader_whose_clock_leaps_hands_over_and_nothing_expires() {
     ring.answer();
     assert!(again.answered(DEADLINE), "{:?}", again.view());
     again.hang_up();
-    ring.ended(DEADLINE).expect("it is told");
+    ring.ended(DEADLINE).expect("the callee is released");
 }

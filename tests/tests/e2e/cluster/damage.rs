@@ -16,20 +16,20 @@ pub fn data(cluster: &Cluster, node: u64) -> PathBuf {
 
 /// Opens the store in a data directory.
 pub fn open(data: &Path) -> DB {
-    DB::open_cf(&Options::default(), data.join("store"), FAMILIES).expect("the node is gone")
+    DB::open_cf(&Options::default(), data.join("store"), FAMILIES).expect("the node is stopped")
 }
 
 /// The keys of a column family, in order.
 pub fn keys(db: &DB, family: &str) -> Vec<Vec<u8>> {
-    let handle = db.cf_handle(family).expect("family");
+    let handle = db.cf_handle(family).expect("the column family exists");
     let rows = db.iterator_cf(handle, IteratorMode::Start);
     rows.map(|row| row.expect("readable").0.into_vec()).collect()
 }
 
 /// Flips one bit in the middle of a value. RocksDB recomputes its own checksum, so that one still matches.
 pub fn flip(db: &DB, family: &str, key: &[u8]) {
-    let handle = db.cf_handle(family).expect("family");
-    let mut value = db.get_cf(handle, key).expect("readable").expect("there");
+    let handle = db.cf_handle(family).expect("the column family exists");
+    let mut value = db.get_cf(handle, key).expect("readable").expect("the key exists");
     let middle = value.len() / 2;
     value[middle] ^= 1;
     db.put_cf(handle, key, value).expect("put");
@@ -44,9 +44,9 @@ pub fn entries(db: &DB) -> Vec<Vec<u8>> {
 
 /// Writes a value with a valid checksum, as faulty memory or a bug would.
 pub fn forge(db: &DB, family: &str, key: &[u8], value: &[u8]) {
-    let length = u64::try_from(key.len()).expect("short").to_be_bytes();
+    let length = u64::try_from(key.len()).expect("fits in u64").to_be_bytes();
     let sum = blake3::hash(&[family.as_bytes(), &length, key, value].concat());
-    let handle = db.cf_handle(family).expect("family");
+    let handle = db.cf_handle(family).expect("the column family exists");
     db.put_cf(handle, key, [value, &sum.as_bytes()[..8]].concat()).expect("put");
 }
 

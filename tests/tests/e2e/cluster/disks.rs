@@ -48,7 +48,7 @@ impl<'a> History<'a> {
     /// Checks that all acknowledged extensions exist on each of these nodes.
     fn check(&self, nodes: &[u64]) {
         for node in nodes {
-            eventually(DEADLINE, "everything acknowledged is there", || {
+            eventually(DEADLINE, "all acknowledged writes are present", || {
                 let rows = self.cluster.api(*node).list("/v1/extensions")?;
                 let has = |name: &String| rows.iter().any(|row| row["extension"] == name.as_str());
                 self.acknowledged.iter().all(has).then_some(())
@@ -119,7 +119,7 @@ fn faulty(cluster: &mut Cluster, of_leader: bool, environment: &[(&str, &str)]) 
 
 /// Injects failed (`eio`) or `torn` writes: on the leader if the fault's flag is set, otherwise on a follower.
 fn writes_fail(faults: &[(&str, bool)]) {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let Some(library) = shim(folder.path()) else {
         return;
     };
@@ -137,7 +137,7 @@ fn writes_fail(faults: &[(&str, bool)]) {
         std::fs::write(&word, fault).expect("written");
         history.write_many(5);
         if fault == "eio" {
-            eventually(DEADLINE, "its process ends and says why", || {
+            eventually(DEADLINE, "the process logs the error and exits", || {
                 let log = cluster.log(node);
                 let told = log.iter().any(|line| line.to_string().contains("SW0443"));
                 (told && is_gone(cluster.pid(node))).then_some(())
@@ -156,7 +156,7 @@ fn writes_fail(faults: &[(&str, bool)]) {
         cluster.restart(node);
         let history = History { cluster: &cluster, acknowledged, next };
         history.check(&[1, 2, 3]);
-        println!("{fault}, leader: {of_leader}: everything acknowledged is on every node");
+        println!("{fault}, leader: {of_leader}: all acknowledged writes are on every node");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -174,7 +174,7 @@ fn writes_that_fail_at_any_node_lose_nothing_acknowledged() {
 
 /// Stalls one node's disk per round: the leader's for `true`, a follower's for `false`.
 fn disk_hangs(turns: &[bool]) {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let Some(library) = shim(folder.path()) else {
         return;
     };
@@ -203,8 +203,8 @@ fn disk_hangs(turns: &[bool]) {
         });
         let told = cluster.log(node);
         let alarm = told.iter().any(|line| line.to_string().contains("SW0408"));
-        assert!(alarm, "the log says why");
-        println!("leader: {of_leader}: everything acknowledged is on every node");
+        assert!(alarm, "the stall is logged");
+        println!("leader: {of_leader}: all acknowledged writes are on every node");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -223,7 +223,7 @@ fn a_disk_may_hang_at_the_leader_and_at_another_node() {
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn a_call_rejected_during_a_disk_stall_never_rings() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let Some(library) = shim(folder.path()) else {
         return;
     };
@@ -281,7 +281,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     std::fs::rename(&home, &kept).expect("moved");
     std::fs::rename(&old, &home).expect("put back");
     let (code, _, err) = cluster.run_to_its_end(node, &[]);
-    println!("old data: {}", err.trim());
+    println!("stale data: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0407"), "{err}");
     println!("{}", alarm(&cluster, others(node)[0], "SW0407"));
@@ -296,7 +296,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     // Everything is lost.
     std::fs::remove_dir_all(&home).expect("removed");
     let (code, _, err) = cluster.run_to_its_end(node, &[]);
-    println!("lost folder: {}", err.trim());
+    println!("lost directory: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0410"), "{err}");
 
@@ -307,7 +307,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     flip(&db, "raft", &last);
     drop(db);
     let (code, _, err) = cluster.run_to_its_end(node, &[]);
-    println!("rot: {}", err.trim());
+    println!("bit rot: {}", err.trim());
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0421") && err.contains("checksum"), "{err}");
 
@@ -318,12 +318,12 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     assert_eq!(code, 0, "{err}");
     let file = node_file(&cluster.dir().join("n4"), 4);
     let wish = json!({ "ttl_s": 600, "node": 4 });
-    let token = api.post("/v1/nodes/invite", &wish).expect("answers").json;
+    let token = api.post("/v1/nodes/invite", &wish).expect("the node answers").json;
     let token = token["token"].as_str().expect("a token").to_owned();
     let (code, _, err) = verb("join", &file, &["--token", &token]);
     assert_eq!(code, 0, "{err}");
     let fresh = Daemon::run(&file, 4);
-    eventually(DEADLINE, "it votes and has everything", || {
+    eventually(DEADLINE, "the new node is a voter and has caught up", || {
         let nodes = fresh.api().list("/v1/nodes")?;
         let up = nodes.iter().filter(|row| row["state"] == "up").count();
         let learns = nodes.iter().any(|row| row["role"] == "learner");

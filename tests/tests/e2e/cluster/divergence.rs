@@ -15,16 +15,16 @@ const FIGURES: &[u8] = b"demo\0queue\0main\0";
 /// was written.
 fn tamper(store: &Path) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
-    let db = DB::open_cf(&Options::default(), store, families).expect("the node is gone");
-    let state = db.cf_handle("state").expect("family");
+    let db = DB::open_cf(&Options::default(), store, families).expect("the node is stopped");
+    let state = db.cf_handle("state").expect("the column family exists");
     let rows = db.iterator_cf(state, IteratorMode::Start);
     let (key, sealed) =
-        rows.map(|row| row.expect("readable")).find(|(key, _)| key.ends_with(FIGURES)).expect("the queue has figures");
+        rows.map(|row| row.expect("readable")).find(|(key, _)| key.ends_with(FIGURES)).expect("the queue has stats");
     let mut value = sealed[..sealed.len() - 8].to_vec();
     // The length-prefixed field name, which is followed by the count of queued callers.
     let name = b"\xa7entered";
     let found = value.windows(name.len()).position(|part| part == name);
-    let entered = found.expect("figures count callers who entered") + name.len();
+    let entered = found.expect("the stats have an `entered` field") + name.len();
     assert_eq!(value[entered], 1, "one caller so far");
     value[entered] += 1;
     crate::cluster::damage::forge(&db, "state", &key, &value);
@@ -50,7 +50,7 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     cluster.end(wrong);
     tamper(&cluster.dir().join(format!("n{wrong}/data/store")));
     cluster.restart(wrong);
-    let broken = eventually(DEADLINE, "the check of every second notices", || {
+    let broken = eventually(DEADLINE, "the per-second invariant check fails", || {
         cluster.api(wrong).metric("strowger_invariant_breaches_total", &[]).filter(|breaches| *breaches > 0.5)
     });
     println!("node {wrong}: {broken} checks found a broken invariant");
@@ -75,20 +75,20 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     for service in 0..cluster.sip().len() {
         call_4008(&cluster, &caller, service);
     }
-    println!("calls at all six addresses go on");
+    println!("all six addresses still serve calls");
 
     let file = cluster.dir().join(format!("n{wrong}/node.toml"));
-    let (code, said) = eventually(DEADLINE, "its data has been let go", || {
+    let (code, said) = eventually(DEADLINE, "the data directory is unlocked", || {
         let mut command = programs::strowgerd();
         let again = command.arg("run").arg("--config").arg(&file).output();
-        let again = again.expect("the program can be started");
+        let again = again.expect("the binary starts");
         let said = String::from_utf8_lossy(&again.stderr).into_owned();
         // Its connections close before its process has ended.
         (!said.contains("SW0420")).then_some((again.status.code(), said))
     });
     assert_eq!(code, Some(1), "{said}");
     assert!(said.contains("SW0403"), "{said}");
-    println!("started again: {said}");
+    println!("restart: {said}");
 
     crate::cluster::repair::repair(&mut cluster, wrong);
     call_4008(&cluster, &caller, 0);

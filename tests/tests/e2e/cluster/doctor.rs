@@ -25,7 +25,7 @@ fn only_finding(folder: &Path) -> String {
     assert!(err.contains("SW0111"), "{err}");
     assert_eq!(report["wrong"], 1, "{report:#}");
     let finding = &report["findings"][0];
-    let text = |field: &str| finding[field].as_str().expect("a text").to_owned();
+    let text = |field: &str| finding[field].as_str().expect("a string").to_owned();
     format!("{}: {}", text("where"), text("what"))
 }
 
@@ -37,7 +37,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     call.ended(DEADLINE).expect("the call ends");
-    eventually(DEADLINE, "the record is everywhere", || {
+    eventually(DEADLINE, "the CDR is on every node", || {
         (1..=3).all(|node| cluster.api(node).cdrs().is_some_and(|rows| rows.len() == 1)).then_some(())
     });
     let node = 2;
@@ -45,7 +45,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
 
     let (code, _, err) = doctor(&folder);
     assert_eq!(code, 1, "{err}");
-    assert!(err.contains("SW0420"), "a daemon runs: {err}");
+    assert!(err.contains("SW0420"), "the daemon is running: {err}");
 
     cluster.end(node);
     let (code, report, err) = doctor(&folder);
@@ -59,7 +59,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     assert_eq!(report["blobs"]["files"], 2, "greeting and music");
     assert_eq!(report["state"]["index"], report["applied"]);
     let (_, again, _) = doctor(&folder);
-    assert_eq!(report, again, "examining changes nothing");
+    assert_eq!(report, again, "the check is read-only");
     let plain = programs::run(programs::strowgerd().args(["doctor", "--data"]).arg(&folder));
     assert!(plain.1.contains("table cdr rows 1 keys "), "{}", plain.1);
     assert!(plain.1.ends_with("fine\n"), "{}", plain.1);
@@ -77,8 +77,8 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
 
     let db = open(&folder);
     flip(&db, "raft", &entry);
-    let raft = db.cf_handle("raft").expect("family");
-    let whole = db.get_cf(raft, &entry).expect("readable").expect("there");
+    let raft = db.cf_handle("raft").expect("the column family exists");
+    let whole = db.get_cf(raft, &entry).expect("readable").expect("the entry exists");
     db.delete_cf(raft, &entry).expect("deleted");
     drop(db);
     let found = only_finding(&folder);
@@ -86,7 +86,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     assert!(found.contains(&format!("entries {index} to {index} are missing")), "{found}");
 
     let db = open(&folder);
-    db.put_cf(db.cf_handle("raft").expect("family"), &entry, whole).expect("put back");
+    db.put_cf(db.cf_handle("raft").expect("the column family exists"), &entry, whole).expect("put back");
     let record = keys(&db, "crm").into_iter().find(|key| key[4] == 64);
     let record = record.expect("a call detail record");
     flip(&db, "crm", &record);
@@ -99,9 +99,9 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     flip(&db, "crm", &record);
     drop(db);
     let (code, _, err) = doctor(&folder);
-    assert_eq!(code, 0, "whole again: {err}");
+    assert_eq!(code, 0, "intact again: {err}");
     let sounds = walk(&folder.join("blobs"));
-    let mut bytes = std::fs::read(&sounds[0]).expect("a sound file");
+    let mut bytes = std::fs::read(&sounds[0]).expect("an audio file");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     std::fs::write(&sounds[0], bytes).expect("written");
@@ -111,7 +111,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
 
     // The node starts with a corrupt audio file, and fetches an intact copy.
     cluster.restart(node);
-    eventually(DEADLINE, "the sound file is whole", || {
+    eventually(DEADLINE, "the audio file is repaired", || {
         let whole = std::fs::read(&sounds[0]).ok()?;
         let name = hex::encode(blake3::hash(&whole).as_bytes());
         sounds[0].ends_with(name).then_some(())
@@ -125,7 +125,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
 
 fn walk(folder: &Path) -> Vec<std::path::PathBuf> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("a folder").flatten() {
+    for entry in std::fs::read_dir(folder).expect("readable directory").flatten() {
         match entry.path() {
             path if path.is_dir() => found.extend(walk(&path)),
             path => found.push(path),

@@ -33,7 +33,7 @@ fn leave_voicemail(call: &Call) {
 #[test]
 fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     let _network = Network::own();
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let home = folder.path().join("disk");
     let Some(disk) = Disk::mount(&home, 400) else {
         return;
@@ -72,10 +72,10 @@ fn audio_is_stored_until_critical_and_then_shown_as_lost() {
     disk.clear();
     fill(30, "SW0126");
     ringing.answer();
-    call.wait(DEADLINE, |_| call.audio().hears(700)).expect("they talk");
+    call.wait(DEADLINE, |_| call.audio().hears(700)).expect("the call has audio");
     std::thread::sleep(Duration::from_secs(2));
     call.hang_up();
-    eventually(DEADLINE, "the recording is shown as lost", || {
+    eventually(DEADLINE, "the recording is marked as lost", || {
         api.list("/v1/recordings")?.pop().filter(|recording| recording["lost"] == true)
     });
     assert_eq!(api.list("/v1/mailboxes/1001").expect("a list")[0]["lost"], false);

@@ -59,7 +59,7 @@ fn hears(call: &Call, hz: u32, what: &str) {
 fn is_refused(service: SocketAddr) {
     let stranger = Phone::new(phones(), "5550009", "", 700);
     let call = stranger.call(service, "4008");
-    let view = call.ended(DEADLINE).expect("a caller is told something");
+    let view = call.ended(DEADLINE).expect("the call gets a final response");
     let after = view.ended.expect("it ended") - view.began;
     assert_eq!(view.status, Some(503), "{view:?}");
     latency::record("a new call is refused", after, REFUSAL_MAX + MACHINE);
@@ -70,7 +70,7 @@ fn is_refused(service: SocketAddr) {
 /// Waits until the phone sends its audio to a host other than `old`.
 fn is_told(call: &Call, not: SocketAddr) {
     call.wait(DEADLINE, |view| view.peer_audio.is_some_and(|audio| audio.ip() != not.ip()))
-        .unwrap_or_else(|| panic!("nobody told it: {:?}", call.view()));
+        .unwrap_or_else(|| panic!("the media did not move: {:?}", call.view()));
 }
 
 /// Waits until all nodes are up on their own addresses and no call remains. Then checks that every answered call has
@@ -97,7 +97,7 @@ fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
         // A node may apply the last entry a few milliseconds late.
         let api = cluster.api(number);
         let same = within_time(DEADLINE, || (api.cdrs()? == records).then_some(()));
-        assert!(same.is_some(), "node {number} has other records");
+        assert!(same.is_some(), "node {number} has different CDRs");
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
     records
@@ -110,11 +110,11 @@ fn is_recorded_as_it_was(records: &[Value], caller: &Call) {
         let mut legs = row["legs"].as_array().into_iter().flatten();
         legs.any(|leg| leg["sip_call_id"] == caller.id())
     };
-    let record = records.iter().find(his).expect("he has a record");
+    let record = records.iter().find(his).expect("the caller has a CDR");
     let view = caller.view();
-    let talked = view.ended.expect("he hung up") - view.answered.expect("he talked");
-    let talk_ms = record["talk_ms"].as_u64().expect("it says for how long");
-    println!("  who hung up had talked {} ms; the record says {talk_ms} ms", talked.as_millis());
+    let talked = view.ended.expect("the caller hung up") - view.answered.expect("the call was answered");
+    let talk_ms = record["talk_ms"].as_u64().expect("the CDR has talk time");
+    println!("  the caller talked for {} ms; the CDR has {talk_ms} ms", talked.as_millis());
     let apart = Duration::from_millis(talk_ms).abs_diff(talked);
     assert!(apart <= RECORD_MAX, "{record:#?}");
 }
@@ -133,10 +133,10 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     let others = [lone % 3 + 1, (lone + 1) % 3 + 1];
     let (here, there) = (service(lone), service(others[0]));
 
-    println!("four calls talk at phones all nodes reach, two at phones only node {lone} will");
+    println!("four calls on phones that all nodes reach, two on phones that only node {lone} will reach");
     let near = talk(lone, 0, 4);
     let far = talk(lone, 1, 2);
-    println!("an extension rings there, a caller waits for an agent");
+    println!("on that node, an extension rings and a caller waits for an agent");
     let rung = phone(phones_at(1), there, "1004", 620);
     let ringing = Phone::new(phones(), "1003", &secret("1003"), 440);
     let unanswered = ringing.call(here, "1004");
@@ -145,9 +145,9 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     let stranger = Phone::new(phones(), "5550001", "", 500);
     let waiting = stranger.call(here, "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
-    hears(&waiting, MUSIC_HZ, "who waits hears music");
+    hears(&waiting, MUSIC_HZ, "the queued caller hears music");
 
-    println!("node {lone}, the leader, is cut off");
+    println!("node {lone}, the leader, is isolated");
     for end in near.ends.iter().chain(&far.ends) {
         end.audio().reset();
     }
@@ -164,27 +164,27 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     assert!(matches!(status, 503 | 504), "{status}");
     first_ring.answer();
 
-    println!("the others take its calls where they reach the phones, each once");
+    println!("the other nodes take over each call whose phones they can reach, exactly once");
     near.ends.iter().for_each(|end| is_told(end, here));
-    println!("  all told {} ms after the cut", cut_at.elapsed().as_millis());
+    println!("  all media moved {} ms after the partition", cut_at.elapsed().as_millis());
     let body = json!({ "id": "q2", "type": "agent_sign_in", "agent": "a1" });
-    eventually(DEADLINE, "the agent signs in with the others", || {
+    eventually(DEADLINE, "the agent signs in on the majority side", || {
         let answer = cluster.api(others[0]).post("/v1/commands", &body);
         answer.ok().filter(|answer| answer.status < 300).map(drop)
     });
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
     offer.answer();
     hears(&waiting, 700, "caller and agent talk");
-    println!("  who talked heard nothing for at most {:.0} ms", quantile(&near.gaps(), 1.0));
+    println!("  longest audio gap: {:.0} ms", quantile(&near.gaps(), 1.0));
 
-    println!("the others keep talking by way of the node that is cut off");
+    println!("the remaining calls continue through the isolated node");
     far.ends[0].hang_up();
     std::thread::sleep(Duration::from_secs(5).saturating_sub(cut_at.elapsed()));
     let (talks, talked_to) = (&far.ends[1], far.ends[2..].iter());
     let talked_to = talked_to
         .clone()
         .find(|end| end.view().ended.is_none() && end.audio().counts().last.is_some_and(|at| at.elapsed() < MACHINE))
-        .expect("the other call talks on");
+        .expect("the other call continues");
     for (end, other) in [(talks, talked_to), (talked_to, talks)] {
         let (counts, sent) = (end.audio().counts(), other.audio().counts().sent);
         println!("  received {} of {sent}, lost {}", counts.received, counts.lost);
@@ -194,7 +194,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     }
     is_refused(here);
 
-    println!("they meet again");
+    println!("the partition heals");
     for other in others {
         cluster.carry(other, phones_at(1));
     }
@@ -202,32 +202,32 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
     cluster.rejoin(lone);
     let met_at = Instant::now();
     for end in far.ends[2..].iter().filter(|end| end.id() != talked_to.id()) {
-        end.ended(DEADLINE).expect("the far end of who hung up is told");
+        end.ended(DEADLINE).expect("the far end of the ended call is released");
     }
-    hears(talks, 620, "the other call talks on");
-    hears(talked_to, 440, "both ways");
+    hears(talks, 620, "the other call continues");
+    hears(talked_to, 440, "in both directions");
     is_told(talks, here);
     println!(
-        "  all settled after {} ms, a gap of {} ms at the end that stayed",
+        "  settled after {} ms, with a gap of {} ms on the surviving call",
         met_at.elapsed().as_millis(),
         talks.audio().counts().gap_max.as_millis()
     );
     let lost = first_ring.ended(DEADLINE);
-    assert!(lost.is_some(), "who answered there is let go: {:?}", first_ring.view());
+    assert!(lost.is_some(), "the leg answered during the partition is released: {:?}", first_ring.view());
     cluster.wait_at_home();
     assert_eq!(agent.calls().len(), 1, "one offer reached the agent");
     let second_ring = rung.incoming(1, DEADLINE).expect("the extension rings again");
     second_ring.answer();
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
-    hears(&unanswered, 620, "and is heard");
+    hears(&unanswered, 620, "the caller hears the extension");
 
     near.end();
     talks.hang_up();
-    talked_to.ended(DEADLINE).expect("it is told");
+    talked_to.ended(DEADLINE).expect("the far end is released");
     offer.hang_up();
-    waiting.ended(DEADLINE).expect("it is told");
+    waiting.ended(DEADLINE).expect("the far end is released");
     second_ring.hang_up();
-    unanswered.ended(DEADLINE).expect("it is told");
+    unanswered.ended(DEADLINE).expect("the far end is released");
     let answered: Vec<&Call> = near.ends[..4].iter().chain(&far.ends[..2]).chain([&waiting, &unanswered]).collect();
     let heard: Vec<&Call> = near.ends[4..].iter().chain(&far.ends[2..]).collect();
     let records = settle(&cluster, &answered, &heard);
@@ -248,23 +248,23 @@ fn hold_that_was_not_committed_has_no_effect() {
     let (one, other) = talks.other_call();
     cluster.isolate_all();
     std::thread::sleep(Duration::from_millis(1_500));
-    println!("somebody holds while no node reaches another");
+    println!("the caller holds while all nodes are isolated");
     // An isolated node sends no SIP: the response only comes when the phone retransmits its INVITE.
     assert_ne!(one.hold(), Some(200));
     cluster.numbers().for_each(|number| cluster.rejoin(number));
     cluster.wait_at_home();
-    println!("they meet again: nobody is held, and somebody can be");
-    hears(one, 620, "the caller after the split");
-    hears(other, 440, "the called after the split");
+    println!("the partition heals: the call is not on hold, and hold works again");
+    hears(one, 620, "the caller after the partition");
+    hears(other, 440, "the callee after the partition");
     std::thread::sleep(Duration::from_secs(1));
     hears(one, 620, "the caller a second later");
-    hears(other, 440, "the called a second later");
+    hears(other, 440, "the callee a second later");
     assert_eq!(one.hold(), Some(200));
-    other.wait(DEADLINE, |_| other.audio().hears(MUSIC_HZ)).expect("who is held hears music");
+    other.wait(DEADLINE, |_| other.audio().hears(MUSIC_HZ)).expect("the held party hears music");
     assert_eq!(one.resume(), Some(200));
-    hears(other, 440, "the called when he is held no more");
+    hears(other, 440, "the callee after the resume");
     one.hang_up();
-    other.ended(DEADLINE).expect("it is told");
+    other.ended(DEADLINE).expect("the far end is released");
 }
 
 #[test]
@@ -275,14 +275,14 @@ fn observations_of_separated_nodes_are_merged() {
     };
     let node = cluster.leader() % 3 + 1;
     let here = service(node);
-    println!("two calls talk by way of node {node}, an extension rings there");
+    println!("two calls run through node {node}, and an extension rings there");
     let talks = talk(node, 0, 2);
     let rung = phone(phones(), here, "1004", 620);
     let ringing = Phone::new(phones(), "1003", &secret("1003"), 440);
     let unanswered = ringing.call(here, "1004");
     let ring = rung.incoming(0, DEADLINE).expect("it rings");
 
-    println!("no node reaches another");
+    println!("all nodes are isolated");
     // A leader may still declare nodes down before it detects that it has lost quorum.
     let down = declared_down(&cluster);
     talks.ends.iter().for_each(|end| end.audio().reset());
@@ -298,11 +298,11 @@ fn observations_of_separated_nodes_are_merged() {
         assert_eq!(counts.lost, 0, "{counts:?}");
         assert!(counts.received + 10 >= sent && sent >= 100, "{counts:?}");
     }
-    assert_eq!(unanswered.view().answered, None, "nothing is decided alone");
+    assert_eq!(unanswered.view().answered, None, "nothing is decided without quorum");
 
-    println!("they meet again: who answered talks, who hung up has left");
+    println!("the partition heals: the answer and the hang-up take effect");
     cluster.numbers().for_each(|number| cluster.rejoin(number));
-    let again = eventually(DEADLINE, "who answered is connected, or rung anew", || {
+    let again = eventually(DEADLINE, "the callee is connected or rung again", || {
         let answered = unanswered.view().phase == Phase::Up;
         let again = rung.calls().into_iter().nth(1);
         (answered || again.is_some()).then_some(again)
@@ -313,27 +313,27 @@ fn observations_of_separated_nodes_are_merged() {
         Some(again) => {
             assert!(declared_down(&cluster) > down, "it rang twice");
             again.answer();
-            ring.ended(DEADLINE).expect("the first ringing was taken back");
+            ring.ended(DEADLINE).expect("the first leg is released");
         }
         None => assert_eq!(rung.calls().len(), 1, "it rang once"),
     }
     let ring = again.unwrap_or(ring);
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
-    hears(&unanswered, 620, "who answered is heard");
-    hears(&ring, 440, "and hears");
+    hears(&unanswered, 620, "the caller hears the callee");
+    hears(&ring, 440, "the callee hears the caller");
     let left = talks.ends[2..].iter().find(|end| end.id() != other.id());
     let left = left.expect("each call has two ends");
-    left.ended(DEADLINE).expect("the far end of who hung up is told");
+    left.ended(DEADLINE).expect("the far end of the ended call is released");
     for end in [one, other] {
         assert!(end.view().ended.is_none(), "{:?}", end.view());
     }
 
-    println!("links are lost one way, links come and go");
+    println!("asymmetric partitions and flapping links");
     let leader = cluster.leader();
     let others = [leader % 3 + 1, (leader + 1) % 3 + 1];
     for (from, to) in [(leader, others[0]), (others[1], leader), (others[0], others[1])] {
         cluster.lose(from, service(to).ip());
-        works(&cluster, 2, &format!("what {from} sends {to} is lost"));
+        works(&cluster, 2, &format!("packets from {from} to {to} are dropped"));
         cluster.carry(from, service(to).ip());
         cluster.wait_at_home();
     }
@@ -343,10 +343,10 @@ fn observations_of_separated_nodes_are_merged() {
         cluster.rejoin(others[0]);
         std::thread::sleep(Duration::from_millis(250));
     }
-    works(&cluster, 3, "the link of a node came and went");
+    works(&cluster, 3, "a node's link flapped");
     cluster.wait_at_home();
 
-    println!("connections of living nodes are reset");
+    println!("connections between live nodes are reset");
     let (down, leader) = (declared_down(&cluster), cluster.leader());
     let node_of = |call: &Call| call.view().peer_audio.map(|audio| audio.ip());
     let before: Vec<_> = [one, other].map(node_of).to_vec();
@@ -355,14 +355,14 @@ fn observations_of_separated_nodes_are_merged() {
         assert!(reset > 0, "there was nothing to reset");
     }
     works(&cluster, 3, "connections were reset");
-    assert_eq!(declared_down(&cluster), down, "a reset is no death");
-    assert_eq!(cluster.leader(), leader, "nor a reason to elect");
-    assert_eq!([one, other].map(node_of).to_vec(), before, "nor to move a call");
+    assert_eq!(declared_down(&cluster), down, "a reset is not a node failure");
+    assert_eq!(cluster.leader(), leader, "a reset causes no election");
+    assert_eq!([one, other].map(node_of).to_vec(), before, "a reset moves no call");
 
     one.hang_up();
-    other.ended(DEADLINE).expect("it is told");
+    other.ended(DEADLINE).expect("the far end is released");
     ring.hang_up();
-    unanswered.ended(DEADLINE).expect("it is told");
+    unanswered.ended(DEADLINE).expect("the far end is released");
     let records = settle(
         &cluster,
         &[&talks.ends[0], &talks.ends[1], &unanswered],
@@ -379,7 +379,7 @@ fn works(cluster: &Apart, least: usize, what: &str) {
         let call = stranger.call(service(*number), "4008");
         let answered = call.answered(Duration::from_secs(2));
         call.hang_up();
-        let view = call.ended(DEADLINE).expect("a caller is told something");
+        let view = call.ended(DEADLINE).expect("the call gets a final response");
         assert!(answered || view.status == Some(503) || view.status == Some(487), "{view:?}");
         answered
     };
@@ -415,7 +415,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     cluster.freeze(node);
     let frozen_at = Instant::now();
     talks.ends.iter().for_each(|end| is_told(end, here));
-    println!("  node {node}: all told {} ms after it fell silent", frozen_at.elapsed().as_millis());
+    println!("  node {node}: all media moved {} ms after the freeze", frozen_at.elapsed().as_millis());
     // This phone keeps sending to the old owner. If its audio arrives, two nodes have relayed for the call.
     unmoved.audio().set_remote(old);
     leaving.hang_up();
@@ -426,7 +426,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     };
     far(leaving).ended(DEADLINE).expect("the new owner ends the call");
     let talking: Vec<&Call> = talks.ends.iter().filter(|end| end.view().ended.is_none()).collect();
-    assert_eq!(talking.len(), 2 * CALLS - 2, "nobody else was ended");
+    assert_eq!(talking.len(), 2 * CALLS - 2, "no other call ended");
     std::thread::sleep(still.saturating_sub(frozen_at.elapsed()));
     let gap_of = |end: &&Call| end.audio().counts().gap_max.as_secs_f64() * 1_000.0;
     let gaps: Vec<f64> = talking.iter().filter(|end| end.id() != far(unmoved).id()).map(gap_of).collect();
@@ -441,7 +441,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     cluster.wait_at_home();
     let back = woken.elapsed();
     let (mut relayed, quiet) = (from_old(far(unmoved)), Duration::from_millis(500));
-    eventually(DEADLINE, "a call of others is relayed no more", || {
+    eventually(DEADLINE, "the old owner stops relaying", || {
         std::thread::sleep(quiet);
         let before = std::mem::replace(&mut relayed, from_old(far(unmoved)));
         (before == relayed).then_some(())
@@ -449,30 +449,29 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     let relayed = relayed - unmoved_at;
     let played = sum() - at_waking - relayed;
     println!(
-        "  back after {} ms; of the old owner came {played} packets, and {relayed} of the phone \
-         that had stayed with it",
+        "  recovered after {} ms; the old owner played out {played} packets, and relayed {relayed} from the phone that still sent to it",
         back.as_millis()
     );
     // Allowed: a packet that was in flight when the process froze, packets younger than 200 ms, and those until the
     // node learns of the failover.
     assert!(played <= 2, "{played} packets were played out late");
-    assert!(relayed <= RELAYED_MAX, "{relayed} packets of what was missed");
+    assert!(relayed <= RELAYED_MAX, "{relayed} stale packets were relayed");
     unmoved.audio().set_remote(unmoved.view().peer_audio);
     for end in &talking {
         end.audio().forget();
     }
     for end in &talking {
-        hears(end, if end.view().incoming { 440 } else { 620 }, "they talk on");
+        hears(end, if end.view().incoming { 440 } else { 620 }, "the calls continue");
     }
     for end in talking.iter().filter(|end| !end.view().incoming) {
         end.hang_up();
     }
     for end in &talks.ends {
-        end.ended(DEADLINE).expect("every end is told");
+        end.ended(DEADLINE).expect("every end is released");
         let view = end.view();
         assert!(view.byes <= 1, "{} BYEs: {view:?}", view.byes);
     }
-    let records = eventually(DEADLINE, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has a CDR", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= before + CALLS)
     });
@@ -490,10 +489,10 @@ fn a_host_that_falls_silent_is_taken_over_and_steps_back_in() {
     };
     let leader = cluster.leader();
     for (node, who) in [(leader % 3 + 1, "a follower"), (leader, "the leader")] {
-        println!("{who} falls silent under talking calls");
+        println!("{who} freezes with calls in progress");
         let gaps = falls_silent(&cluster, node, Duration::from_secs(3));
         println!(
-            "  {} ends heard nothing for p50 {:.0}, p99 {:.0} ms",
+            "  audio gap of {} ends: p50 {:.0}, p99 {:.0} ms",
             gaps.len(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 0.99)

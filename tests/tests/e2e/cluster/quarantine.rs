@@ -35,7 +35,7 @@ fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
         let alarm = alarms(&cluster, node, "SW0455", 1).remove(0);
         assert!(alarm.to_string().contains(SIGN_IN), "{alarm}");
         let agents = cluster.api(node).list("/v1/agents").expect("agents");
-        assert_eq!(agents[0]["state"], agents[1]["state"], "nobody signed in");
+        assert_eq!(agents[0]["state"], agents[1]["state"], "no agent signed in");
     }
     let (code, _, error) = cluster.command(&["alarm", "acknowledge", "SW0455"]);
     assert_eq!(code, 0, "{error}");

@@ -54,9 +54,9 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let call = a.call(service, "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = b.incoming(0, DEADLINE).expect("it was answered there");
-    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the caller hears the called");
-    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("the called hears the caller");
+    let other = b.incoming(0, DEADLINE).expect("the callee answered");
+    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the caller hears the callee");
+    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("the callee hears the caller");
     let waiting = a.call(service, "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
 
@@ -69,7 +69,7 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
 
     let stranger = Phone::new(local(83), "5550001", "", 700);
     let refused = stranger.call(service, "4008");
-    let view = refused.ended(DEADLINE).expect("a caller is told something");
+    let view = refused.ended(DEADLINE).expect("the call gets a final response");
     let after = view.ended.expect("it ended").saturating_duration_since(view.began);
     assert_eq!(view.status, Some(503), "{view:?}");
     latency::record("a new call is refused", after, REFUSAL_MAX + MACHINE);
@@ -78,7 +78,7 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
 
     let body = json!({ "id": "q1", "type": "agent_sign_in", "agent": "a1" });
     let answer = cluster.api(1).post("/v1/commands", &body);
-    let answer = answer.expect("the node that is left answers");
+    let answer = answer.expect("the surviving node answers");
     // 504 if the node was the leader: its entry may still be committed, and the response says so.
     assert!(matches!(answer.status, 503 | 504), "{:?}", answer.json);
 
@@ -86,24 +86,24 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     check_audio([("caller", &call, &other), ("called", &other, &call)]);
     let music = waiting.audio().counts();
     println!("the waiting caller received {} packets", music.received);
-    assert!(music.received >= 150 && waiting.view().ended.is_none(), "a waiting caller hears music still: {music:?}");
+    assert!(music.received >= 150 && waiting.view().ended.is_none(), "the queued caller still hears music: {music:?}");
 
     // A BYE is still answered. The CDR follows once quorum returns.
     call.hang_up();
-    call.ended(DEADLINE).expect("BYE is answered without a majority");
+    call.ended(DEADLINE).expect("BYE is answered without quorum");
     cluster.restart(2);
-    let records: Vec<Value> = eventually(DEADLINE, "the record is there", || {
+    let records: Vec<Value> = eventually(DEADLINE, "the CDR is written", || {
         let rows = cluster.api(1).cdrs()?;
         let own: Vec<Value> = rows.into_iter().filter(|row| row["from"] == "1001" && row["to"] == "1002").collect();
         (!own.is_empty()).then_some(own)
     });
     assert_eq!(records.len(), 1, "{records:#?}");
     assert_eq!(records[0]["disposition"], "answered", "{records:#?}");
-    let talk_ms = records[0]["talk_ms"].as_u64().expect("it has a talk time");
-    assert!(talk_ms >= 4_000, "{talk_ms} ms of talk");
-    other.ended(DEADLINE).expect("the other end is told as soon as anything may be sent");
+    let talk_ms = records[0]["talk_ms"].as_u64().expect("the CDR has talk time");
+    assert!(talk_ms >= 4_000, "talk time: {talk_ms} ms");
+    other.ended(DEADLINE).expect("the far end is released once quorum returns");
     let still = waiting.view();
-    assert!(still.ended.is_none(), "the waiting caller waits on: {still:?}");
+    assert!(still.ended.is_none(), "the caller is still queued: {still:?}");
     waiting.hang_up();
     cluster.restart(3);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -119,7 +119,7 @@ fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
         let keys = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];
         keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned())).into()
     });
-    let inbox = inbox.expect("there is a mail server");
+    let inbox = inbox.expect("the mail server started");
     let receive = |start: &str| {
         eventually(DEADLINE, start, || inbox.try_iter().find(|lines| lines.iter().any(|line| line.starts_with(start))))
     };

@@ -26,14 +26,14 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
     let survivor = cluster.dir().join("n1/node.toml");
     let (code, _, err) = verb("recover", &survivor, &["--force"]);
     assert_eq!(code, 1, "{err}");
-    assert!(err.contains("SW0420"), "it runs: {err}");
+    assert!(err.contains("SW0420"), "the daemon is running: {err}");
 
     cluster.kill(2);
     cluster.kill(3);
     cluster.end(1);
     let old = cluster.dir().join("n2/data");
     let kept = cluster.dir().join("n2/kept");
-    eventually(DEADLINE, "the killed processes have let their data go", || std::fs::rename(&old, &kept).ok());
+    eventually(DEADLINE, "the killed processes have released their data", || std::fs::rename(&old, &kept).ok());
     std::fs::remove_dir_all(cluster.dir().join("n3/data")).expect("removed");
 
     let (code, out, err) = verb("recover", &survivor, &[]);
@@ -49,7 +49,7 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
 
     cluster.restart(1);
     let api = cluster.api(1);
-    eventually(DEADLINE, "it holds every address", || {
+    eventually(DEADLINE, "the survivor holds every address", || {
         let nodes = api.list("/v1/nodes")?;
         let own = nodes.iter().find(|node| node["id"] == "node_1")?;
         let held = own["service_addresses"].as_array()?.len();
@@ -76,13 +76,13 @@ fn survivor_goes_on_alone_and_refuses_old_nodes() {
     for number in [4, 5] {
         let file = node_file(&cluster.dir().join(format!("n{number}")), number);
         let wish = json!({ "ttl_s": 600, "node": number });
-        let answer = api.post("/v1/nodes/invite", &wish).expect("answers");
+        let answer = api.post("/v1/nodes/invite", &wish).expect("the node answers");
         let token = answer.json["token"].as_str().expect("a token").to_owned();
         let (code, _, err) = verb("join", &file, &["--token", &token]);
         assert_eq!(code, 0, "{err}");
         fresh.push(Daemon::run(&file, number));
     }
-    eventually(DEADLINE, "all three vote and carry their share", || {
+    eventually(DEADLINE, "all three are voters with two addresses each", || {
         let nodes = api.list("/v1/nodes")?;
         let share = |node: &serde_json::Value| {
             let held = node["service_addresses"].as_array().map_or(0, Vec::len);

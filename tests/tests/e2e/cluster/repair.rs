@@ -55,7 +55,7 @@ fn export(cluster: &Cluster, nodes: &[u64]) -> (i32, String) {
 fn doctor(cluster: &Cluster, check: &str) -> Value {
     let (_, out, err) = cluster.command(&["--output", "json", "doctor"]);
     let checks: Vec<Value> = serde_json::from_str(&out).expect(&err);
-    checks.into_iter().find(|row| row["check"] == check).expect("such a check")
+    checks.into_iter().find(|row| row["check"] == check).expect("the check exists")
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
     cluster.end(node);
     // A restart flushes the write-ahead log into SST files.
     cluster.restart(node);
-    eventually(DEADLINE, "it holds an address again", || {
+    eventually(DEADLINE, "the node holds an address again", || {
         cluster.sip().iter().find(|address| cluster.holder(**address) == node)
     });
     let address = held_by(&cluster, node);
@@ -143,7 +143,7 @@ fn scrub_finds_damage_that_nobody_reads() {
     let wav = cluster.site_folder().join("damaged.wav");
     let (code, _, error) = cluster.command(&["recording", "export", &id, &wav.display().to_string()]);
     assert!(code == 1 && error.contains("SW0466") && wav.exists(), "{error}");
-    assert_eq!(shown(&cluster, &id).expect("shown")["gaps"][0]["cause"], "damage");
+    assert_eq!(shown(&cluster, &id).expect("the recording")["gaps"][0]["cause"], "damage");
     let repairable = std::fs::read(&file).expect("the replica");
     overwrite(&file, 30_000);
     cluster.end(node);
@@ -152,7 +152,7 @@ fn scrub_finds_damage_that_nobody_reads() {
     crate::cluster::damage::flip(&db, "crm", &key.expect("the customer"));
     drop(db);
     cluster.restart(node);
-    eventually(SCRUBBED, "the scrub fences it", || {
+    eventually(SCRUBBED, "the scrub fences the node", || {
         (cluster.api(node).get("/health/live").ok()?.status == 503).then_some(())
     });
 
@@ -161,7 +161,7 @@ fn scrub_finds_damage_that_nobody_reads() {
     eventually(SCRUBBED, "the lost chunk is reported", || {
         doctor(&cluster, "scrub").to_string().contains(&format!("node_{node}: damaged recordings")).then_some(())
     });
-    assert!(std::fs::read(&file).expect("it was kept") == repairable);
+    assert!(std::fs::read(&file).expect("the replica still exists") == repairable);
     overwrite(&replicas[1].1, 1_000);
     eventually(SCRUBBED, "all replicas are intact", || (doctor(&cluster, "scrub")["result"] == "fine").then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

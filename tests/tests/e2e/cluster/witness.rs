@@ -13,8 +13,8 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
     let mut cluster = Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let number = "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\n";
-        std::fs::write(&path, std::fs::read_to_string(&path).expect("the test has set it up") + number)
-            .expect("the test has set it up");
+        std::fs::write(&path, std::fs::read_to_string(&path).expect("readable site file") + number)
+            .expect("writable site file");
     });
     cluster.end(3);
     cluster.restart_with(3, &[("STROWGER__NODE__WITNESS", "true")]);
@@ -35,7 +35,7 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
     };
     let before = eventually(DEADLINE, "the call is recorded", || recorded_ms(&cluster).filter(|ms| *ms > 2_000));
     cluster.kill(2);
-    eventually(DEADLINE, "the recording goes on", || recorded_ms(&cluster).filter(|ms| *ms > before + 2_000));
+    eventually(DEADLINE, "the recording continues", || recorded_ms(&cluster).filter(|ms| *ms > before + 2_000));
     call.audio().forget();
     call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the call survives");
     assert!(cluster.sip().iter().all(|address| cluster.holder(*address) == 1));

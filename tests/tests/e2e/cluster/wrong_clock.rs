@@ -49,7 +49,7 @@ fn assert_dated(cdr: &Value, ahead_s: u64) {
 
 /// Waits until a node lists exactly this many alarms with a code.
 fn alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Vec<Value> {
-    eventually(DEADLINE, &format!("node {node} shows {count} of {code}"), || {
+    eventually(DEADLINE, &format!("node {node} lists {count} {code} alarms"), || {
         let mut alarms = cluster.api(node).list("/v1/alarms")?;
         alarms.retain(|alarm| alarm["code"] == code);
         (alarms.len() == count).then_some(alarms)
@@ -95,7 +95,7 @@ fn twenty_power_cuts_with_one_wrong_clock_lose_nothing() {
 fn a_jump_of_the_only_clock_deletes_nothing_until_it_is_confirmed() {
     let mut clock = None;
     let cluster = Cluster::sized_in(1, "basic.toml", |folder| clock.insert(Clock::real(folder)).environment().to_vec());
-    let clock = clock.expect("made while starting");
+    let clock = clock.expect("set during start-up");
     let set_ahead = |years: usize| {
         clock.leap(cluster.pid(1), years * 365 * 24);
         alarms(&cluster, 1, "SW0450", years);

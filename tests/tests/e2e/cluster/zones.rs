@@ -60,7 +60,7 @@ fn a_recorded_call_fails_over_to_the_other_zone_and_back() {
     let text = std::fs::read_to_string(&file).expect("the site file");
     for (zone, is_reported) in [("nroth", true), ("north", false)] {
         let keys = format!("[cluster]\nfailback_s = 2\npreferred_zones = {{'{}' = '{zone}'}}", service.ip());
-        std::fs::write(&file, text.replace("[cluster]", &keys)).expect("a writable folder");
+        std::fs::write(&file, text.replace("[cluster]", &keys)).expect("writable directory");
         let (code, out, err) = cluster.command(&["site", "apply", &file.to_string_lossy()]);
         let output = out + &err;
         assert_eq!((code, output.contains("prefers zone")), (0, is_reported), "{output}");

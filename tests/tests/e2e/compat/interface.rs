@@ -80,7 +80,7 @@ fn verbs_are_named_as_promised() {
     }
     assert_eq!(run(strowger().arg("--no-such-flag")).0, 2);
     let dead = ["--api", "http://127.0.0.99:9", "node", "list"];
-    assert_eq!(run(strowger().args(dead)).0, 4, "nobody answers: unreachable");
+    assert_eq!(run(strowger().args(dead)).0, 4, "exit code for an unreachable API");
     let (_, out, err) = run(strowger().args(["--output", "json"]).args(dead));
     let error: Value = serde_json::from_str(err.trim())
         .or_else(|_| serde_json::from_str(out.trim()))
@@ -94,7 +94,7 @@ fn files_objects_and_metrics_are_named_as_promised() {
     let dir = cluster.dir();
     for name in ["phones.csv", "admin.token", "site.toml", "n1/node.toml", "n2/pid", "n3/data", "n1/log/strowgerd.log"]
     {
-        assert!(dir.join(name).exists(), "{name} is not in the demo's folder");
+        assert!(dir.join(name).exists(), "{name} is missing from the demo directory");
     }
     let phones = std::fs::metadata(dir.join("phones.csv")).expect("checked above");
     assert_eq!(phones.permissions().mode() & 0o777, 0o600, "secrets are for the owner only");
@@ -116,7 +116,7 @@ fn files_objects_and_metrics_are_named_as_promised() {
 
     let api = cluster.api(3);
     for (name, fields) in OBJECTS {
-        let row = eventually(DEADLINE, &format!("there is one of {name}"), || {
+        let row = eventually(DEADLINE, &format!("/v1/{name} has a row"), || {
             api.list(&format!("/v1/{name}"))?.first().cloned()
         });
         assert_eq!(missing(&row, fields), Vec::<String>::new(), "{name}: {row:#}");
@@ -136,7 +136,7 @@ fn files_objects_and_metrics_are_named_as_promised() {
     assert_eq!(missing(&calls[0]["legs"][0], LEG), Vec::<String>::new(), "{:#}", calls[0]);
     let figures = api.get("/v1/figures").expect("the node answers").text;
     for field in FIGURES.split_whitespace() {
-        assert!(figures.contains(&format!("\"{field}\"")), "figures have no {field}: {figures}");
+        assert!(figures.contains(&format!("\"{field}\"")), "the stats have no {field}: {figures}");
     }
     for (noun, action) in [
         ("node", "list"),
@@ -190,7 +190,7 @@ fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
     let phone = Phone::new("127.0.0.66".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(phone.register(cluster.service(0), 60), Some(200));
     let mut seen = Vec::new();
-    eventually(DEADLINE, "the registration is an event", || {
+    eventually(DEADLINE, "the registration event arrives", || {
         while let Ok(Some(event)) = events.poll() {
             seen.push(event);
         }
@@ -216,7 +216,7 @@ fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
     });
     let cursors: Vec<String> = again.iter().map(cursor).collect();
     let distinct: BTreeSet<&String> = cursors.iter().collect();
-    assert_eq!(distinct.len(), cursors.len(), "no event twice");
+    assert_eq!(distinct.len(), cursors.len(), "no duplicate events");
     for event in &seen[1..] {
         assert!(again.contains(event), "missing after resuming: {event:#}");
     }

@@ -181,5 +181,5 @@ fn assert_interface(fixture: &Fixture) {
         released.missing_from(&current).is_empty().then_some(())
     });
     let gone = released.missing_from(&current);
-    assert!(gone.is_empty(), "released names are gone: {gone:#?}");
+    assert!(gone.is_empty(), "released names are missing: {gone:#?}");
 }

@@ -71,7 +71,7 @@ fn site() -> Site {
 }
 
 /// The stages of one node's upgrade, in order. None should be audible to the phones.
-const STAGES: [&str; 4] = ["drained", "stopped", "started", "taken back in"];
+const STAGES: [&str; 4] = ["drained", "stopped", "started", "undrained"];
 
 /// A running upgrade.
 struct Upgrade {
@@ -124,14 +124,14 @@ fn upgrade(extent: &Extent, old: &Path) {
         println!("node {node}{}", if node == leader { ", the leader" } else { "" });
         run.renew(node, &new);
         if !left.is_empty() {
-            assert_eq!(level(&run.cluster), before, "{left:?} are not new yet");
+            assert_eq!(level(&run.cluster), before, "{left:?} are not upgraded yet");
         }
         if extent.has_two_builds || left.is_empty() {
             run.look(&format!("after node {node}"));
         }
     }
     let after = level_of_sources();
-    eventually(DEADLINE, "the level every node reads is in force", || (level(&run.cluster) == after).then_some(()));
+    eventually(DEADLINE, "the new feature level is active", || (level(&run.cluster) == after).then_some(()));
     println!("feature level {before} before, {after} after");
     run.assert_progress();
     let mut cluster = run.finish();
@@ -155,7 +155,7 @@ impl Upgrade {
         self.assert_progress();
         self.load.begin_fault();
         self.command(&["node", "drain", &name]);
-        assert_eq!(calls_of(&self.cluster, node), Some(0), "none is left");
+        assert_eq!(calls_of(&self.cluster, node), Some(0), "the drained node has no calls");
         self.listen(STAGES[0]);
         self.cluster.end(node);
         self.listen(STAGES[1]);
@@ -204,7 +204,7 @@ impl Upgrade {
         self.assert_progress();
         let wrong = self.load.misses();
         for miss in &wrong {
-            println!("  WRONG {stage}: {miss}");
+            println!("  FAILED {stage}: {miss}");
         }
         self.checks.wrong.extend(wrong);
         let gaps = self.load.gaps();
@@ -226,7 +226,7 @@ impl Upgrade {
         wrong.extend(self.centre.look(&self.cluster));
         let served = || (self.load.served().len() >= before + self.served).then_some(());
         if within_time(DEADLINE, served).is_none() {
-            wrong.push("the queue serves nobody".to_owned());
+            wrong.push("the queue serves no callers".to_owned());
         }
         let find = || wrong;
         self.checks.after(&self.cluster, &mut self.load, find, what);
@@ -251,7 +251,7 @@ impl Upgrade {
         for (of, number, what, seen) in wanted {
             let own: Vec<&Value> = rows.iter().filter(|row| row[of] == number).collect();
             let [row] = own.as_slice() else {
-                checks.wrong.push(format!("records of {number}: {own:?}"));
+                checks.wrong.push(format!("CDRs of {number}: {own:?}"));
                 continue;
             };
             let written = row[what].as_u64().map(Duration::from_millis);
@@ -262,10 +262,9 @@ impl Upgrade {
         }
         even(&cluster, &centre);
         let waited = centre.waited().count();
-        println!("  {sums}; {waited} waited all the time");
+        println!("  {sums}; {waited} stayed queued throughout");
         println!(
-            "  calls lost {}, records lost {}, doubled {}; times in records differ from the \
-             phones' by at most {} ms",
+            "  calls lost {}, CDRs lost {}, duplicated {}; CDR times differ from the phones' by at most {} ms",
             checks.lost_calls,
             checks.records_lost,
             checks.records_doubled,
@@ -275,7 +274,7 @@ impl Upgrade {
             println!("  {stage:<14} {}", in_words(&silence[stage]));
         }
         assert!(checks.wrong.is_empty(), "{:#?}", checks.wrong);
-        assert_eq!(sums.refused, 0, "callers of the queue were refused, or gave up");
+        assert_eq!(sums.refused, 0, "queue callers were rejected or abandoned");
         assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
         cluster
     }
@@ -297,7 +296,7 @@ fn even(cluster: &Apart, centre: &Centre) {
         let same = |name: &str| rows.iter().all(|row| row[name] == first[name]);
         let comparable = first["state_hash"].is_string() && same("applied");
         if comparable {
-            assert!(same("state_hash"), "at one entry: {rows:#?}");
+            assert!(same("state_hash"), "state differs at the same log index: {rows:#?}");
         }
         comparable.then_some(())
     });
@@ -310,7 +309,7 @@ fn refuses(cluster: &mut Apart, node: u8, old: &Path) {
     let (code, out, err) = cluster.run_to_its_end(node);
     assert!(code != 0 && code != 124, "{code}: {out}{err}");
     assert!(err.contains("SW0427"), "{err}");
-    println!("  the program before: {}", err.trim());
+    println!("  old binary: {}", err.trim());
     cluster.install(node, &programs::folder());
     cluster.run(node);
 }
@@ -318,13 +317,13 @@ fn refuses(cluster: &mut Apart, node: u8, old: &Path) {
 /// The canonical path of the daemon in `dir`, as the kernel reports it.
 fn program_in(folder: &Path) -> PathBuf {
     let path = programs::path_in(folder, "strowgerd").canonicalize();
-    path.expect("it is there")
+    path.expect("the daemon exists")
 }
 
 fn in_words(gaps: &[f64]) -> String {
     let long = gaps.iter().filter(|gap| **gap >= LONG_MS).count();
     format!(
-        "{} ends heard nothing for p50 {:.0}, p99 {:.0}, at most {:.0} ms; {long} for a second",
+        "audio gap of {} ends: p50 {:.0}, p99 {:.0}, max {:.0} ms; {long} of a second or more",
         gaps.len(),
         quantile(gaps, 0.5),
         quantile(gaps, 0.99),
@@ -341,7 +340,7 @@ fn calls_of(cluster: &Apart, node: u8) -> Option<u64> {
 
 /// The active feature level.
 fn level(cluster: &Apart) -> u64 {
-    eventually(DEADLINE, "a node tells the level", || {
+    eventually(DEADLINE, "a node reports the feature level", || {
         let answer = cluster.any_api().get("/v1/cluster").ok()?;
         answer.json["feature_level"].as_u64()
     })
@@ -350,12 +349,12 @@ fn level(cluster: &Apart) -> u64 {
 /// The feature level of the build under test, read from its source.
 fn level_of_sources() -> u64 {
     let file = programs::repository().join("cluster/port/src/lib.rs");
-    let text = std::fs::read_to_string(file).expect("the sources are there");
+    let text = std::fs::read_to_string(file).expect("readable source file");
     let line = text.lines().find_map(|line| {
         let rest = line.strip_prefix("pub const FEATURE_LEVEL: u32 = ")?;
         rest.strip_suffix(';')?.parse().ok()
     });
-    line.expect("the level is a number there")
+    line.expect("FEATURE_LEVEL is a number")
 }
 
 /// Exercises the upgrade procedure with a single build.
@@ -368,7 +367,7 @@ fn every_node_is_restarted_in_turn_without_losing_calls() {
 /// Upgrades a cluster from the binaries that `make upgrade` built.
 fn upgrade_of_another_build(leader_first: bool) {
     let old = std::env::var_os("STROWGER_FROM_DIR");
-    let old = old.expect("STROWGER_FROM_DIR names the folder of the programs to start with");
+    let old = old.expect("STROWGER_FROM_DIR names the directory of the old binaries");
     let asked = std::env::var("STROWGER_CALLS").ok();
     let calls: usize = asked.and_then(|text| text.parse().ok()).unwrap_or(200);
     // The queue traffic shrinks with a small run.

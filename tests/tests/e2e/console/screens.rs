@@ -48,14 +48,14 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
         assert!(text.is_some(), "screen {key} shows {wanted}:\n{}", screen.text());
     }
     screen.send("4");
-    screen.wait(DEADLINE, |text| !text.contains("1002")).expect("the calls are shown, and there is none");
+    screen.wait(DEADLINE, |text| !text.contains("1002")).expect("the empty call list is shown");
     let call = a.call(cluster.service(0), "1002");
     assert!(call.answered(DEADLINE));
     let answered = call.view().answered.expect("it was answered");
     let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
     latency::record("the console shows the call", answered.elapsed(), LIVE_MAX + MACHINE);
-    println!("the answer was on the screen {} ms after it", answered.elapsed().as_millis());
+    println!("the answered call appeared after {} ms", answered.elapsed().as_millis());
     println!("{}", screen.text());
     call.hang_up();
 
@@ -69,16 +69,16 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
         lines.any(|line| line.contains("1001") && line.contains("main"))
     };
     let listed = screen.wait(DEADLINE, is_listed);
-    assert!(listed.is_some(), "the caller gave up:\n{}", screen.text());
+    assert!(listed.is_some(), "the abandoned caller is listed:\n{}", screen.text());
     a.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let reached = b.call(cluster.service(0), "1001");
     assert!(reached.answered(DEADLINE));
     reached.hang_up();
     let gone = screen.wait(DEADLINE, |text| !is_listed(text));
-    assert!(gone.is_some(), "somebody has talked:\n{}", screen.text());
+    assert!(gone.is_some(), "the caller is unlisted once reached:\n{}", screen.text());
     agent_signs_in_by_key(&cluster, &mut screen);
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
 }
 
 /// A key press on the agent screen signs the agent in, and the console shows it.
@@ -87,7 +87,7 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
     let (code, token, err) = cluster.command(&words);
     assert_eq!(code, 0, "{err}");
     let file = cluster.dir().join("a1.token");
-    std::fs::write(&file, token).expect("the folder is ours");
+    std::fs::write(&file, token).expect("writable directory");
     let mut command = cluster.client();
     command.env("STROWGER_TOKEN_FILE", &file).arg("agent");
     let mut desk = Terminal::start(&command, 24, 80);
@@ -103,9 +103,9 @@ fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
         lines.any(|line| line.contains("a1") && line.contains("ready") && !line.contains("not ready"))
     };
     let shown = console.wait(DEADLINE, is_ready);
-    assert!(shown.is_some(), "so it is here:\n{}", console.text());
+    assert!(shown.is_some(), "the console shows the agent as ready:\n{}", console.text());
     desk.send("q");
-    assert_eq!(desk.ended(DEADLINE), Some(0), "q ends the agent's screen");
+    assert_eq!(desk.ended(DEADLINE), Some(0), "q quits the agent screen");
 }
 
 /// The column of the first digit after `name` in its line.
@@ -120,9 +120,9 @@ fn column_after(text: &str, name: &str) -> Option<usize> {
 fn wide_names_stand_in_their_columns() {
     let cluster = Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let more = "\n[[queue]]\nname = \"客服专线\"\nstrategy = \"longest-idle\"\n";
-        std::fs::write(&file, text + more).expect("the folder is ours");
+        std::fs::write(&file, text + more).expect("writable directory");
     });
     let mut screen = console(&cluster, 24, 80);
     screen.send("2");
@@ -132,7 +132,7 @@ fn wide_names_stand_in_their_columns() {
     let columns = ["main", "客服专线"].map(|name| column_after(&text, name));
     assert!(columns[0].is_some() && columns[0] == columns[1], "{columns:?}");
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn it_reattaches_when_its_node_dies() {
     command.env("STROWGER_API", &only);
     let mut screen = Terminal::start(command.args(["console", "--language", "en"]), 30, 110);
     let known = cluster.dir().join("admin.token.nodes");
-    eventually(DEADLINE, "the others are known", || {
+    eventually(DEADLINE, "the other nodes are cached", || {
         let nodes = std::fs::read_to_string(&known).ok()?;
         (nodes.lines().count() == 3).then_some(())
     });
@@ -157,11 +157,11 @@ fn it_reattaches_when_its_node_dies() {
     println!("{}", text.unwrap_or_else(|| panic!("node 1 is down:\n{}", screen.text())));
     latency::record("another node's view", after, REATTACH_MAX + MACHINE);
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
     let mut command = cluster.client();
     command.env("STROWGER_API", &only).args(["agent", "list"]);
     let (code, _, err) = programs::run(&mut command);
-    assert_eq!(code, 0, "the next command remembers the others: {err}");
+    assert_eq!(code, 0, "the next command uses the cached nodes: {err}");
 }
 
 /// Checks that the console shows a new call just as quickly with a hundred others in progress.
@@ -175,20 +175,20 @@ fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
     b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     screen.send("4/1001\r");
     let filtered = screen.wait(DEADLINE, |text| !text.contains("talking"));
-    assert!(filtered.is_some(), "only their call:\n{}", screen.text());
+    assert!(filtered.is_some(), "the filter hides the other calls:\n{}", screen.text());
     let call = a.call(cluster.service(0), "1002");
     assert!(call.answered(DEADLINE));
     let answered = call.view().answered.expect("it was answered");
     let shown = screen.wait(DEADLINE, |text| text.contains("talking"));
     assert!(shown.is_some(), "the call is live:\n{}", screen.text());
     latency::record("the console shows the call", answered.elapsed(), LIVE_MAX + MACHINE);
-    println!("among a hundred calls, an answer was on the screen {} ms after it", answered.elapsed().as_millis());
+    println!("among a hundred calls, the answered call appeared after {} ms", answered.elapsed().as_millis());
     call.hang_up();
 }
 
 /// CPU time of the child processes that have exited.
 fn used_by_ended() -> Duration {
-    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("every system tells it");
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("getrusage succeeds");
     let used = usage.user_time() + usage.system_time();
     Duration::from_micros(used.num_microseconds().unsigned_abs())
 }
@@ -199,10 +199,10 @@ fn console_stays_live_with_five_hundred_agents() {
     const CALLS: u32 = 600;
     let cluster = Cluster::start_with("crowd.toml", |folder| {
         let file = folder.join("crowd.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let text = text.replace("s001-s005", "s001-s500");
         let text = text.replace("channels = 100", "channels = 200");
-        std::fs::write(&file, text).expect("the folder is ours");
+        std::fs::write(&file, text).expect("writable directory");
     });
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
     let agents = Phone::at(address("127.0.0.60:6060"), "agents", "", 620);
@@ -225,7 +225,7 @@ fn console_stays_live_with_five_hundred_agents() {
     }
     sees_a_call_among_a_hundred(&cluster, &mut screen);
     screen.send("q");
-    assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
+    assert_eq!(screen.ended(DEADLINE), Some(0), "q quits the console");
     let used = used_by_ended().saturating_sub(before);
     let share = used.as_secs_f64() / began.elapsed().as_secs_f64();
     println!("the console used {:.1} % of a core", 100.0 * share);

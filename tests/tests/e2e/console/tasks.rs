@@ -134,9 +134,9 @@ impl Centre {
     fn start(nodes: u8) -> Self {
         Self::new(Cluster::sized_with(nodes, "site.toml", |folder| {
             for file in std::fs::read_dir(FIXTURES).expect("the fixtures").flatten() {
-                std::fs::copy(file.path(), folder.join(file.file_name())).expect("a temporary folder");
+                std::fs::copy(file.path(), folder.join(file.file_name())).expect("writable directory");
             }
-            std::fs::write(folder.join("hook.secret"), "7".repeat(48)).expect("a temporary folder");
+            std::fs::write(folder.join("hook.secret"), "7".repeat(48)).expect("writable directory");
         }))
     }
 

@@ -89,7 +89,7 @@ fn every_kind_of_backup_restores_attachments() {
     let backups = [offsite.path("first"), files(&offsite.path("daily")).remove(0), offsite.path("stopped")];
     for (index, from) in backups.iter().enumerate() {
         let rows = from.join("rows").metadata().expect("a backup has rows");
-        assert!(rows.len() < in_base.content.len() as u64, "the content is in no row");
+        assert!(rows.len() < in_base.content.len() as u64, "the content is not stored in rows");
         let node = node_file(&offsite.path(&format!("plain-{index}")), 1);
         succeeds(verb("restore", &node, &["--from", text(from), "--without-key"]));
         assert!(in_base.is_on(&node), "{from:?}");
@@ -210,7 +210,7 @@ fn a_new_node_fetches_attachments_and_reports_lost_ones() {
     fs::remove_dir_all(&directory).and_then(|()| fs::write(&directory, "")).expect("writable");
     let refused = api.post("/v1/attachments?name=b", &json!("content")).expect("a response");
     assert_eq!((refused.status, &refused.json["error"]["code"]), (503, &json!("SW1175")));
-    eventually(DEADLINE, "the refused upload is collected", || {
+    eventually(DEADLINE, "the rejected upload is garbage-collected", || {
         (files(kept.path(&first).parent()?).len() == 2).then_some(())
     });
 }

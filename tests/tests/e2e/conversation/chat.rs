@@ -73,7 +73,7 @@ fn visitor_resumes_without_gaps_and_sees_only_its_own_chat() {
         post(&cluster, &format!("{path}/messages"), &json!({"text": text}));
     }
     cluster.kill(1);
-    eventually(DEADLINE, "the repeated message is acknowledged", || {
+    eventually(DEADLINE, "the retried message is acknowledged", || {
         anna.connect(nodes[1].base())?;
         anna.request(&first).filter(|result| result == "ack")
     });
@@ -90,7 +90,7 @@ fn visitor_resumes_without_gaps_and_sees_only_its_own_chat() {
     assert_eq!(get(&cluster, &path)["score"], 4);
     assert_eq!(get(&cluster, &format!("{path}/messages")).to_string().matches("Quick").count(), 1);
     anna.say("one more thing");
-    assert_ne!(anna.path(), path, "a message after the close is queued anew");
+    assert_ne!(anna.path(), path, "a message after the close starts a new chat");
 }
 
 #[test]

@@ -243,7 +243,7 @@ fn fetching_survives_outages_revoked_tokens_and_failover() {
     let actors = cluster.command_list(&["actor", "list"]);
     let actor = actors.iter().find(|actor| actor["kind"] == "connector").expect("listed");
     assert_eq!(actor["id"], "email:support");
-    cluster.kill(node_number(&actor["node"]).expect("placed"));
+    cluster.kill(node_number(&actor["node"]).expect("the actor has a node"));
     provider.run("rm tokens/*");
     provider.start_imap();
     received(&cluster, "read elsewhere");

@@ -73,7 +73,7 @@ fn apply_template(cluster: &Cluster) {
 
 /// Repeats a DTMF digit until the IVR accepts it.
 fn press<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duration) -> Option<T>) -> T {
-    eventually(2 * DEADLINE, "the IVR takes the digit", || {
+    eventually(2 * DEADLINE, "the IVR accepts the digit", || {
         call.audio().dial(digit);
         reaction(Duration::from_secs(3))
     })

@@ -33,7 +33,7 @@ fn waits(card: &Value) -> bool {
 fn talk(cluster: &Cluster, agent: &Call, customer: &Call) -> Value {
     assert!(customer.answered(DEADLINE), "{:?}", customer.view());
     let desk = |state: &str| {
-        eventually(DEADLINE, &format!("the agent's screen says {state}"), || {
+        eventually(DEADLINE, &format!("the agent desktop shows {state}"), || {
             let desk = cluster.api(1).get("/v1/desk?agent=a1").ok()?.json;
             (desk["call"]["state"] == state).then_some(desk)
         })
@@ -47,7 +47,7 @@ fn talk(cluster: &Cluster, agent: &Call, customer: &Call) -> Value {
 #[test]
 fn complaint_becomes_a_case_that_tomorrows_call_closes() {
     let cluster = Cluster::sample();
-    let anna = eventually(DEADLINE, "she is a customer", || seen(&cluster, ANNA));
+    let anna = eventually(DEADLINE, "the customer exists", || seen(&cluster, ANNA));
     assert!(!waits(&anna), "{anna:#}");
     let at = |last: u8| IpAddr::from([127, 0, 0, last]);
     let number = anna["numbers"][0].as_str().expect("a number");
@@ -57,7 +57,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
 
-    println!("she calls: the machine leaks, and the agent promises a call for tomorrow");
+    println!("the customer reports a leak, and the agent promises a callback tomorrow");
     let call = town.call(cluster.service(0), "4008");
     let offer = phone.incoming(0, DEADLINE).expect("the agent is free");
     offer.answer();
@@ -69,7 +69,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
                 "call_back": "1 day"}}),
     );
     let written = Instant::now();
-    let (case, task) = eventually(DEADLINE, "segment, case and tomorrow's list", || {
+    let (case, task) = eventually(DEADLINE, "the segment, case and callback task exist", || {
         let card = seen(&cluster, ANNA).filter(waits)?;
         let offer = card["standing"]["offer"]["text"].as_str()?;
         assert!(offer.starts_with("Apologise"), "{offer}");
@@ -80,7 +80,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
         let id = |one: &Value| one["id"].as_str().map(str::to_owned);
         id(case).zip(id(task))
     });
-    println!("another node shows all of it after {:?}", written.elapsed());
+    println!("visible on another node after {:?}", written.elapsed());
     is_called_back(&cluster, (&phone, &town), (&case, &task));
     everybody_is_there(&cluster);
     assert_eq!(cluster.panics(), Vec::<Value>::new());
@@ -88,14 +88,14 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
 
 /// Makes the callback due while the agent is free. The call resolves the case.
 fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, task): (&str, &str)) {
-    println!("tomorrow is now: the exchange gives her to the agent");
+    println!("the callback is due: the PBX offers it to the agent");
     act(cluster, json!({"id": "2", "type": "wrap_up_done", "agent": "a1"}));
-    assert_eq!(phone.calls().len(), 1, "nobody is called before the time");
+    assert_eq!(phone.calls().len(), 1, "no call before the callback is due");
     let (code, _, err) = cluster.command(&["case", "edit", case, "call_back=now"]);
     assert_eq!(code, 0, "{err}");
     let prompt = phone.incoming(1, DEADLINE).expect("the agent's phone rings");
     prompt.answer();
-    let called = town.incoming(1, DEADLINE).expect("she is called");
+    let called = town.incoming(1, DEADLINE).expect("the customer is called");
     called.answer();
     let id = talk(cluster, &prompt, &called);
     act(
@@ -103,7 +103,7 @@ fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, tas
         json!({"id": "3", "type": "end_talk", "call": id, "outcome": "settled",
             "case": {"case": case, "state": "closed", "note": "It is dry again"}}),
     );
-    eventually(DEADLINE, "nothing is left to be done for her", || {
+    eventually(DEADLINE, "the case and the task are done", || {
         let case = seen(cluster, &format!("/v1/cases/{case}"))?;
         let task = seen(cluster, &format!("/v1/tasks/{task}"))?;
         let is_over = case["state"] == "closed" && task["state"] == "done";
@@ -119,14 +119,14 @@ fn everybody_is_there(cluster: &Cluster) {
         let fate = (&import["state"], &import["rejected"]);
         assert_eq!(fate, (&json!("ended"), &json!(0)), "{import:#}");
     }
-    eventually(DEADLINE, "heat pumps are to be checked", || {
+    eventually(DEADLINE, "the heat pump campaign has due tasks", || {
         let campaign = seen(cluster, "/v1/campaigns/heat-pump-check")?;
         campaign["due"].as_u64().filter(|due| *due > 5)
     });
     // Customers who are already on the list count as callable too.
-    let tried = seen(cluster, "/v1/campaigns/heat-pump-check/try").expect("a trial");
+    let tried = seen(cluster, "/v1/campaigns/heat-pump-check/try").expect("a dry run");
     assert_eq!(tried["callable"], tried["found"], "{tried:#}");
-    eventually(DEADLINE, "a fifth is the best", || {
+    eventually(DEADLINE, "about a fifth of the customers are in the best segment", || {
         let all = seen(cluster, "/v1/segments")?;
         let mut segments = all["segments"].as_array()?.iter();
         let best = segments.find(|one| one["name"] == "best")?;

@@ -26,7 +26,7 @@ fn import(cluster: &Cluster, path: &Path, more: &[&str]) -> Value {
     println!("{}", err.trim().replace('\n', "; "));
     let done: Value = serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}; {err}"));
     let is_whole = done["rejected"] == 0;
-    assert_eq!(code == 0, is_whole, "rows were refused: {code}");
+    assert_eq!(code == 0, is_whole, "the exit code reflects rejected rows: {code}");
     done
 }
 
@@ -56,15 +56,15 @@ fn killed_import(cluster: &Cluster, path: &Path) {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()
-        .expect("the program starts");
+        .expect("the CLI starts");
     let taken = || {
         let imports = cluster.api(1).list("/v1/imports")?;
         imports.first()?["rows"].as_u64().filter(|rows| *rows > 0)
     };
-    eventually(DEADLINE, "rows are taken in", taken);
+    eventually(DEADLINE, "some rows are imported", taken);
     let pid = Pid::from_raw(i32::try_from(running.id()).expect("a pid"));
     kill(pid, Signal::SIGKILL).expect("it was running");
-    running.wait().expect("it ends");
+    running.wait().expect("the CLI exits");
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn caller_is_found_among_thousands_of_imported_customers() {
     let done = import(&cluster, &path, &[]);
     assert_eq!(counts(&done), [4_000, 3_996, 0, 0, 4]);
     let report = std::fs::read_to_string(path.with_extension("csv.rejected.csv"));
-    let report = report.expect("refused lines are written down");
+    let report = report.expect("rejected lines are reported");
     assert_eq!(report.lines().count(), 5, "{report}");
     assert!(report.contains("1001,\"invalid phone number \"\"no number\"\""), "{report}");
     let again = import(&cluster, &path, &[]);
@@ -148,9 +148,9 @@ fn customers_are_edited_with_versions_and_removed() {
     assert!(code == 1 && err.contains("is at version 2"), "{err}");
     assert_eq!(edit(&["C9", "name=Nobody"]).0, 3);
     assert_eq!(edit(&["C1", "nothing"]).0, 2);
-    assert_eq!(edit(&["C1", "number=12"]).0, 1, "no number");
+    assert_eq!(edit(&["C1", "number=12"]).0, 1, "invalid number");
     let body = json!({"name": "Wang", "numbers": ["13800138000"]});
-    let made = cluster.api(2).post("/v1/customers", &body).expect("an answer");
+    let made = cluster.api(2).post("/v1/customers", &body).expect("a response");
     let id = made.json["id"].as_str().expect("an id").to_owned();
     assert!(id.starts_with("cust_"), "{}", made.text);
     assert_eq!(cluster.command(&["customer", "remove", &id]).0, 0);
@@ -164,14 +164,14 @@ fn customers_are_edited_with_versions_and_removed() {
     let calls = cluster.api(1).list("/v1/calls").expect("a list");
     assert_eq!(calls[0]["customer"], "C1");
     let pick = json!({"id": "pick", "type": "call_customer", "call": calls[0]["id"], "customer": "C2"});
-    let answer = cluster.api(1).post("/v1/commands", &pick).expect("an answer");
+    let answer = cluster.api(1).post("/v1/commands", &pick).expect("a response");
     assert_eq!(answer.status, 200, "{}", answer.text);
     call.hang_up();
-    eventually(DEADLINE, "the call is on the timeline of the other", || {
+    eventually(DEADLINE, "the call is on the selected customer's timeline", || {
         let card = cluster.api(1).get("/v1/customers/C2").ok()?.json;
         (card["interactions"].as_array()?.len() == 1).then_some(())
     });
-    let card = cluster.api(1).get("/v1/customers/C1").expect("an answer").json;
+    let card = cluster.api(1).get("/v1/customers/C1").expect("a response").json;
     assert_eq!(card["interactions"], json!([]));
 }
 
@@ -190,13 +190,13 @@ fn an_import_killed_in_the_middle_goes_on_where_it_was() {
     cluster.kill(leader);
     let done = import(&cluster, &path, &["--resume"]);
     assert_eq!(&done["id"], id);
-    assert_eq!(counts(&done), [rows, rows - 2, 0, 0, 2], "{taken} rows had been taken");
+    assert_eq!(counts(&done), [rows, rows - 2, 0, 0, 2], "{taken} rows were already imported");
     let report = std::fs::read_to_string(path.with_extension("csv.rejected.csv"));
     assert_eq!(report.expect("written").lines().count(), 3);
     let once_more = import(&cluster, &path, &["--resume"]);
-    assert_eq!(counts(&once_more), counts(&done), "an ended import has nothing to do");
+    assert_eq!(counts(&once_more), counts(&done), "resuming a finished import is a no-op");
     cluster.restart(leader);
-    eventually(Duration::from_secs(60), "the node that was dead has it all", || {
+    eventually(Duration::from_secs(60), "the restarted node has caught up", || {
         let found = cluster.api(leader).get(&format!("/v1/customers/C{rows:07}")).ok()?;
         (found.status == 200).then_some(())
     });
@@ -261,7 +261,7 @@ fn calls_are_answered_while_a_million_customers_are_imported() {
         asked.elapsed()
     };
     let mut looked: Vec<Duration> = (1..=500).map(look).collect();
-    println!("found by number over HTTP: {}", spread(&mut looked));
+    println!("lookup by number over HTTP: {}", spread(&mut looked));
     alike(&cluster);
 }
 

@@ -63,7 +63,7 @@ fn only_phone_columns_become_tasks() {
     let leads = "ID,status,phone_code,phone_number\n1,NEW,44,2079460000\n2,DNC,49,305550103\n";
     assert_eq!(import(&cluster, "task import offer", leads).0, 1);
     assert_eq!(stored(&cluster, "task list offer", "number"), "+442079460000 +49305550101 +49305550102");
-    assert_eq!(stored(&cluster, "task list offer", "customer"), "", "a row number is no customer");
+    assert_eq!(stored(&cluster, "task list offer", "customer"), "", "a row number is not a customer id");
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn ten_million_customers_are_found_at_once() {
         let found = api.list(&format!("/v1/customers?number={number}"));
         assert_eq!(found.expect("a list")[0]["id"], customers::id(n));
         let card = api.get(&format!("/v1/customers/{}", customers::id(n)));
-        assert_eq!(card.expect("an answer").status, 200);
+        assert_eq!(card.expect("a response").status, 200);
     };
     let by_name = |n: u64| {
         // A name prefix that a thousand other customers share.
@@ -59,15 +59,15 @@ fn ten_million_customers_are_found_at_once() {
         assert!(found.iter().any(|one| one["id"] == customers::id(n)), "{n}");
     };
     let mut dice = Dice::new(1);
-    let card = look("number and card", &mut dice, wanted, by_number);
-    let name = look("beginning of a name", &mut dice, wanted, by_name);
+    let card = look("by number, with the customer record", &mut dice, wanted, by_number);
+    let name = look("by name prefix", &mut dice, wanted, by_name);
     let memory = |name: &str| node.daemon().memory_kib(name).unwrap_or(0) / 1_024;
     println!(
-        "memory {} MiB, of these {} MiB own; disk {} MiB",
+        "memory {} MiB, of which {} MiB anonymous; disk {} MiB",
         memory("VmRSS"),
         memory("RssAnon"),
         node.disk_mib().unwrap_or(0)
     );
-    assert!(card <= Duration::from_millis(5), "the card took {card:?}");
-    assert!(name <= Duration::from_millis(50), "the name took {name:?}");
+    assert!(card <= Duration::from_millis(5), "lookup by number took {card:?}");
+    assert!(name <= Duration::from_millis(50), "lookup by name took {name:?}");
 }

@@ -84,10 +84,10 @@ fn hang_up(cluster: &Cluster, token: &str, call: &str, phone: &Call) -> Duration
     let api = cluster.any_api().with_token(token);
     let command = json!({ "id": format!("end_{call}"), "type": "call_hangup", "call": call });
     let pressed = Instant::now();
-    let answer = api.post("/v1/commands", &command).expect("it answers");
+    let answer = api.post("/v1/commands", &command).expect("a response");
     assert_eq!(answer.status, 200, "{}", answer.text);
     let told = phone.ended(DEADLINE).and_then(|view| view.ended);
-    told.expect("the phone is told").saturating_duration_since(pressed)
+    told.expect("the phone receives the BYE").saturating_duration_since(pressed)
 }
 
 fn ms(time: Duration) -> f64 {
@@ -99,15 +99,15 @@ fn ms(time: Duration) -> f64 {
 fn card_is_there_when_the_phone_begins_to_ring() {
     let mut cluster = Cluster::start_with("customers.toml", |folder| {
         let file = folder.join("customers.toml");
-        let site = std::fs::read_to_string(&file).expect("the site is there");
+        let site = std::fs::read_to_string(&file).expect("readable site file");
         let queue = "[[queue]]\nname = \"main\"\n";
         assert!(site.contains(queue));
         let site = site.replace(queue, &format!("{queue}wrap_s = 0\n"));
-        std::fs::write(file, site).expect("a temporary folder");
+        std::fs::write(file, site).expect("writable directory");
     });
     let customer = json!({"name": "王伟", "numbers": ["01020000010"]});
     let made = cluster.api(1).post("/v1/customers", &customer);
-    assert_eq!(made.expect("it answers").status, 200);
+    assert_eq!(made.expect("a response").status, 200);
     let agent = Phone::new("127.0.0.67".parse().expect("an address"), "1001", &cluster.password("1001"), 440);
     assert_eq!(agent.register(cluster.service(1), 3_600), Some(200));
     let town = "127.0.0.71".parse().expect("an address");
@@ -130,38 +130,38 @@ fn card_is_there_when_the_phone_begins_to_ring() {
         if offer == OFFERS / 2 {
             let victim = cluster.leader();
             cluster.kill(victim);
-            println!("node {victim}, the leader, is killed, and the next caller comes at once");
+            println!("node {victim}, the leader, is killed, and the next call arrives immediately");
         }
         let call = caller.call(cluster.service(offer % 6), "4008");
         let rings = agent.incoming(earlier, DEADLINE);
         let rings = rings.unwrap_or_else(|| panic!("offer {offer}: {:?}", call.view()));
-        let (id, shown) = eventually(DEADLINE, "the card is there", || screen.card(offer));
+        let (id, shown) = eventually(DEADLINE, "the screen pop arrives", || screen.card(offer));
         let rang = rings.view().began;
         before += usize::from(shown <= rang);
         ahead.push(ms(rang.saturating_duration_since(shown)));
         if shown > rang {
-            println!("offer {offer}: the card is {:?} late", shown - rang);
+            println!("offer {offer}: the screen pop is {:?} late", shown - rang);
         }
         rings.answer();
         assert!(call.answered(DEADLINE), "{:?}", call.view());
         // The queue answered the caller long ago, so that proves nothing. Until the agent's answer is committed, the
         // hang-up command would decline the offer.
-        eventually(DEADLINE, "the agent talks", || {
+        eventually(DEADLINE, "the agent is talking", || {
             let agent = cluster.any_api().get("/v1/agents/a1").ok()?;
             (agent.json["state"] == "talking").then_some(())
         });
         keys.push(ms(hang_up(&cluster, token, &id, &rings)));
         let told = call.ended(DEADLINE);
-        assert!(told.is_some(), "offer {offer}: the caller is told");
+        assert!(told.is_some(), "offer {offer}: the caller is released");
     }
     let line = |times: &[f64]| {
         let [half, most, longest] = [0.5, 0.99, 1.0].map(|share| quantile(times, share));
-        format!("p50 {half:.1}, p99 {most:.1}, at most {longest:.1} ms")
+        format!("p50 {half:.1}, p99 {most:.1}, max {longest:.1} ms")
     };
-    println!("{before} of {OFFERS} cards were there before the INVITE came to the phone");
-    println!("they were ahead by {}", line(&ahead));
-    println!("from a key to the phone: {}", line(&keys));
-    assert_eq!(before, OFFERS, "the card is there first");
+    println!("{before} of {OFFERS} screen pops arrived before the INVITE");
+    println!("lead time: {}", line(&ahead));
+    println!("command to phone: {}", line(&keys));
+    assert_eq!(before, OFFERS, "the screen pop arrives first");
     assert!(quantile(&keys, 0.99) <= KEY_MAX_MS);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

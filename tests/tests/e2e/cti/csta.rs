@@ -236,7 +236,7 @@ fn a_consult_keeps_its_ids_across_failover() {
     hears(&phones[0].calls()[0], phones[2].tone_hz());
     let victim = cluster.holder(cluster.service(0));
     cluster.kill(victim);
-    eventually(DEADLINE, "the address moves", || (cluster.holder(cluster.service(0)) != victim).then_some(()));
+    eventually(DEADLINE, "the service address fails over", || (cluster.holder(cluster.service(0)) != victim).then_some(()));
     let _ = client.stream.read_to_end(&mut Vec::new());
 
     let mut client = Client::monitoring(host, cluster.token(), "1004");
@@ -298,5 +298,5 @@ fn pair(held: &str, active: &str) -> String {
 }
 
 fn hears(call: &Call, hz: u32) {
-    eventually(DEADLINE, "the audio arrives", || call.audio().hears(hz).then_some(()));
+    eventually(DEADLINE, "the tone is detected", || call.audio().hears(hz).then_some(()));
 }

@@ -56,7 +56,7 @@ fn far_side(address: &str, answers: bool) -> Arc<Mutex<FarSide>> {
         let mut unacked: BTreeMap<String, (Message, SocketAddr, Instant)> = BTreeMap::new();
         while let Some(shared) = weak.upgrade() {
             let received = socket.recv_from(&mut buffer).ok();
-            let mut side = shared.lock().expect("no panic");
+            let mut side = shared.lock().expect("lock not poisoned");
             if let Some((length, from)) = received
                 && let Some(mut request) = Message::parse(&buffer[..length])
             {
@@ -149,13 +149,13 @@ fn a_thousand_retried_dials_ring_once_each() {
     for round in 0..ROUNDS {
         let (nodes, victim) = (cluster.apis(), round % 3);
         let (sender, results) = mpsc::channel();
-        carrier.lock().expect("no panic").answers = false;
+        carrier.lock().expect("lock not poisoned").answers = false;
         for slot in 0..BURST {
             let (nodes, sender, customer) = (nodes.clone(), sender.clone(), round * BURST + slot);
             std::thread::spawn(move || {
                 // Staggered, so that the kill hits requests in every phase.
                 std::thread::sleep(Duration::from_millis((slot * (round % 4)) as u64));
-                sender.send((customer, dial(&nodes, victim, customer))).expect("the test waits");
+                sender.send((customer, dial(&nodes, victim, customer))).expect("the receiver is open");
             });
         }
         drop(sender);
@@ -166,7 +166,7 @@ fn a_thousand_retried_dials_ring_once_each() {
         cluster.kill(victim as u64 + 1);
         dialled.extend(results);
         assert_eq!(dialled.len(), BURST);
-        carrier.lock().expect("no panic").answers = true;
+        carrier.lock().expect("lock not poisoned").answers = true;
         await_acks(&cluster, &carrier, (round + 1) * BURST);
         let survivor = &nodes[(victim + 1) % 3];
         for (customer, (call, retry)) in dialled {
@@ -176,10 +176,10 @@ fn a_thousand_retried_dials_ring_once_each() {
                 .post("/v1/commands", &json!({"id": "end", "type": "call_hangup", "call": call}))
                 .expect("a response");
         }
-        eventually(DEADLINE, "no other call exists", || survivor.list("/v1/calls").filter(Vec::is_empty));
+        eventually(DEADLINE, "no calls remain", || survivor.list("/v1/calls").filter(Vec::is_empty));
         cluster.restart(victim as u64 + 1);
     }
-    let carrier = carrier.lock().expect("no panic");
+    let carrier = carrier.lock().expect("lock not poisoned");
     let twice: Vec<_> = carrier.calls.iter().filter(|(_, calls)| calls.len() > 1).collect();
     assert!(twice.is_empty(), "{twice:?}");
     assert_eq!(carrier.calls.len(), ROUNDS * BURST);
@@ -214,7 +214,7 @@ fn fail_over(cluster: &mut Cluster) {
     let owner = |cluster: &Cluster| node_number(&cluster.any_api().list("/v1/calls")?.first()?["node"]);
     let victim = eventually(DEADLINE, "the call has an owner", || owner(cluster));
     cluster.kill(victim);
-    eventually(DEADLINE, "the call moves", || owner(cluster).filter(|node| *node != victim));
+    eventually(DEADLINE, "the call fails over", || owner(cluster).filter(|node| *node != victim));
     cluster.restart(victim);
 }
 

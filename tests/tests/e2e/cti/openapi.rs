@@ -58,7 +58,7 @@ fn generated_client_dials_transfers_and_pops() {
     });
     let dial = example("call-control.md", "Click-to-dial", "python");
     assert_eq!(succeed(&mut command(&tools, &cluster, "python", &dial)), "done");
-    let transferred = phones[3].incoming(0, DEADLINE).expect("the target rings");
+    let transferred = phones[3].incoming(0, DEADLINE).expect("the transfer target rings");
     hears(&transferred, phones[1].tone_hz(), "the transferred caller");
 
     succeed(cluster.client().args(["agent", "sign-in", "a1"]));
@@ -89,7 +89,7 @@ fn certificate_passes_strict_verification() {
          http.client.HTTPSConnection('{OWN}', 8080, context=context).connect()",
         machine.path("data/ca.pem")
     );
-    let (code, _, err) = eventually(DEADLINE, "the node listens", || {
+    let (code, _, err) = eventually(DEADLINE, "the API port is open", || {
         let result = programs::run(&mut machine.command(&python, &["-c", &script]));
         (!result.2.contains("ConnectionRefusedError")).then_some(result)
     });

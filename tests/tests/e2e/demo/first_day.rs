@@ -122,7 +122,7 @@ qualify_s = 0
 /// variables.
 fn start(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Cluster {
     Cluster::start_in("first_day.toml", |folder| {
-        std::fs::write(folder.join("first_day.toml"), site).expect("the folder is ours");
+        std::fs::write(folder.join("first_day.toml"), site).expect("writable directory");
         prepare(folder)
     })
 }
@@ -137,7 +137,7 @@ fn talk(from: &Phone, server: SocketAddr, number: &str, to: &Phone) -> [Call; 2]
     let call = from.call(server, number);
     assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
     let taken = to.incoming(before, DEADLINE);
-    [call, taken.expect("it was answered there")]
+    [call, taken.expect("the callee received the call")]
 }
 
 /// Connects `count` concurrent calls from one phone to the carrier, spread across the nodes.
@@ -163,7 +163,7 @@ fn sent(cluster: &Cluster, from: &Phone, number: &str, to: &Phone) -> String {
 
 /// Waits until all calls have ended, so that subsequent calls find every channel free.
 fn quiet(cluster: &Cluster) {
-    eventually(DEADLINE, "every call is over", || {
+    eventually(DEADLINE, "all calls have ended", || {
         let calls = cluster.api(1).list("/v1/calls")?;
         calls.is_empty().then_some(())
     });
@@ -195,7 +195,7 @@ fn an_office_calls_and_is_called_on_its_first_day() {
         clock = Some(own);
         environment
     });
-    let clock = clock.expect("made while starting");
+    let clock = clock.expect("created during startup");
     let carrier = Phone::at((at(50), 5_070).into(), "+4930123450", "", CARRIER_HZ);
     let phone = |user: &str, hz| Phone::new(at(65), user, &cluster.password(user), hz);
     let (first, second) = (phone("1001", 440), phone("1002", 500));
@@ -208,33 +208,33 @@ fn an_office_calls_and_is_called_on_its_first_day() {
     for number in ["110", "112", "116117"] {
         assert_eq!(sent(&cluster, &third, number, &carrier), number);
     }
-    println!("phones and browsers find the ports for encrypted signalling");
+    println!("the TLS and WSS signalling ports are open");
     for port in [5_061, 5_443] {
         let at = SocketAddr::new(cluster.service(1).ip(), port);
-        eventually(DEADLINE, "the port is served", || TcpStream::connect(at).ok());
+        eventually(DEADLINE, "the port accepts connections", || TcpStream::connect(at).ok());
     }
 
-    println!("a phone whose server is `localhost` registers, calls and is called");
+    println!("a phone with the SIP domain `localhost` registers, and makes and receives calls");
     let local = SocketAddr::from((at(1), 5_060));
     fourth.use_domain("localhost");
     assert_eq!(fourth.register(local, 600), Some(200));
     assert_eq!(second.register(cluster.service(1), 600), Some(200));
     let [call, taken] = talk(&fourth, local, "1002", &second);
     hears(&call, 500, "the caller");
-    hears(&taken, 700, "the called");
+    hears(&taken, 700, "the callee");
     call.hang_up();
     assert_eq!(sent(&cluster, &second, "1004", &fourth), "1004");
 
-    println!("it passes a caller on to a number at that server");
+    println!("it transfers a caller to a number in that domain");
     let [call, taken] = talk(&second, cluster.service(1), "1004", &fourth);
     hears(&call, 700, "the caller");
     let before = carrier.calls().len();
     assert_eq!(taken.refer(OUTSIDE), Some(202));
-    carrier.incoming(before, DEADLINE).expect("it rings there");
+    carrier.incoming(before, DEADLINE).expect("the transfer reaches the carrier");
     call.hang_up();
     quiet(&cluster);
 
-    println!("a number is the same however it is written, outside and here");
+    println!("outbound and inbound numbers are normalised from every format");
     for number in ["+4930987650", "004930987650", OUTSIDE] {
         let told = sent(&cluster, &fourth, number, &carrier);
         assert_eq!(told, "+4930987650", "{number}");
@@ -252,11 +252,11 @@ fn an_office_calls_and_is_called_on_its_first_day() {
 
 /// An extension is limited to four outbound calls; further ones are refused and raise an alarm. Returns the four calls.
 fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> Vec<Call> {
-    println!("a fifth call outside is refused, again and again");
+    println!("a fifth outbound call is refused on every attempt");
     let talking = talks(cluster, phone, carrier, 4);
     for _ in 0..5 {
         let refused = phone.call(cluster.service(4), OUTSIDE);
-        refused.ended(DEADLINE).expect("it is refused");
+        refused.ended(DEADLINE).expect("the call is refused");
         let answer = refused.peer_message().start;
         assert_eq!(answer, "SIP/2.0 403 Too many calls over trunks");
     }
@@ -264,7 +264,7 @@ fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> V
     assert_eq!(alarm["about"], json!(["1001"]), "{alarm}");
     assert_eq!(alarm["severity"], "warning", "{alarm}");
 
-    println!("an emergency call passes that bound");
+    println!("an emergency call bypasses the limit");
     let [help, _] = talk(phone, cluster.service(5), "112", carrier);
     help.hang_up();
     channels_in_use(cluster, 4);
@@ -273,25 +273,25 @@ fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> V
 
 /// A static device fills the remaining channels. An emergency call then preempts its newest call.
 fn emergency_call_takes_a_channel(cluster: &Cluster, phone: &Phone, carrier: &Phone, talking: &[Call]) {
-    println!("a fixed device has more than four calls outside; then the trunk is full");
+    println!("a static device may exceed four outbound calls, and fills the trunk");
     let device = Phone::at((at(60), 5_080).into(), "2001", "", 800);
     let lines = talks(cluster, &device, carrier, 5);
     channels_in_use(cluster, 9);
 
-    println!("an emergency call ends the youngest of them");
+    println!("an emergency call preempts the newest call");
     let [help, _] = talk(phone, cluster.service(2), "110", carrier);
-    let (youngest, others) = lines.split_last().expect("there are five");
-    let view = youngest.ended(DEADLINE).expect("it makes room");
+    let (youngest, others) = lines.split_last().expect("five calls");
+    let view = youngest.ended(DEADLINE).expect("the call is preempted");
     assert!(view.ended_by_peer, "{view:?}");
     let left = || talking.iter().chain(others).chain([&help]);
     for call in left() {
         assert_eq!(call.view().phase, Phase::Up, "{:?}", call.view());
     }
-    let oldest = talking.first().expect("there are four");
+    let oldest = talking.first().expect("four calls");
     oldest.audio().forget();
-    hears(oldest, CARRIER_HZ, "the oldest call goes on");
+    hears(oldest, CARRIER_HZ, "the oldest call");
     let record =
-        eventually(DEADLINE, "the call that made room has its record", || row_of(cluster.api(2).cdrs()?, youngest));
+        eventually(DEADLINE, "the preempted call has a CDR", || row_of(cluster.api(2).cdrs()?, youngest));
     assert_eq!(record["q850"], 8, "preemption: {record:#}");
     left().for_each(Call::hang_up);
     quiet(cluster);
@@ -299,17 +299,17 @@ fn emergency_call_takes_a_channel(cluster: &Cluster, phone: &Phone, carrier: &Ph
 
 /// Jumps every node's clock past the CDR retention period.
 fn old_records_go_everywhere(cluster: &Cluster, clock: &Clock) {
-    println!("two days later the records are gone at every node");
+    println!("two days later the CDRs are purged on every node");
     for node in 1..=3 {
-        let records = cluster.api(node).cdrs().expect("the node answers");
-        assert!(!records.is_empty(), "node {node} has the calls of today");
+        let records = cluster.api(node).cdrs().expect("a response");
+        assert!(!records.is_empty(), "node {node} has today's CDRs");
     }
     for node in 1..=3 {
         clock.leap(cluster.pid(node), LEAP_H);
     }
     crate::cluster::wrong_clock::confirm_date(cluster, LEAP_H as u64 * 3_600);
     for node in 1..=3 {
-        eventually(DEADLINE, &format!("node {node} has no record left"), || {
+        eventually(DEADLINE, &format!("node {node} has no CDRs left"), || {
             cluster.api(node).cdrs()?.is_empty().then_some(())
         });
         // The alarm's one-hour window uses monotonic time, so a wall-clock jump does not clear it.
@@ -350,7 +350,7 @@ fn waits(cluster: &Cluster, phone: &Phone, number: &str) -> Call {
 
 /// Waits until the caller has this queue position. Returns the call's row.
 fn is_at(cluster: &Cluster, call: &Call, place: u64) -> Value {
-    eventually(DEADLINE, &format!("the caller is at place {place}"), || {
+    eventually(DEADLINE, &format!("the caller is at position {place}"), || {
         let row = row_of(cluster.api(1).list("/v1/calls")?, call)?;
         (row["position"] == place).then_some(row)
     })
@@ -370,10 +370,10 @@ fn a_hotline_knows_its_customers_on_its_first_day() {
         tone::write_wav(&folder.join("repairs.wav"), REPAIRS_HZ, 3);
         Vec::new()
     });
-    println!("emergency numbers are those of the country");
+    println!("the country's emergency numbers apply");
     for number in ["110", "119", "120", "122"] {
         let path = format!("/v1/route?from=1001&to={number}");
-        let way = cluster.api(1).get(&path).expect("the node answers").json;
+        let way = cluster.api(1).get(&path).expect("a response").json;
         assert_eq!(way["leads_to"], format!("emergency:{number}"), "{way:#}");
     }
     let known = ["name=Lee", "number=13800138000", "tier=vip", "owner=a2"];
@@ -402,7 +402,7 @@ fn a_hotline_knows_its_customers_on_its_first_day() {
 
 /// No agent is signed in, so all callers stay queued and their positions can be checked.
 fn false_numbers_have_no_place_or_priority(cluster: &Cluster, callers: &Callers) {
-    println!("the place of a caller who calls again is kept for the true number");
+    println!("a repeat caller regains their position, but only with a verified number");
     let left = waits(cluster, &callers.regular, "4008");
     is_at(cluster, &left, 1);
     let stays = waits(cluster, &callers.other, "4008");
@@ -415,7 +415,7 @@ fn false_numbers_have_no_place_or_priority(cluster: &Cluster, callers: &Callers)
     is_at(cluster, &back, 1);
     is_at(cluster, &stays, 2);
 
-    println!("so are card and priority of a customer");
+    println!("customer match and priority also require a verified number");
     let false_customer = waits(cluster, &callers.false_customer, "4008");
     let row = is_at(cluster, &false_customer, 4);
     let known = (&row["customer"], &row["priority"]);
@@ -433,23 +433,23 @@ fn false_numbers_have_no_place_or_priority(cluster: &Cluster, callers: &Callers)
 /// The customer is offered to their owner, a2, and other callers to a1, who has been idle longer. Both agents then
 /// answer a call, one from each queue, and put it on hold. Returns these calls.
 fn own_agent_is_for_the_customer(cluster: &Cluster, callers: &Callers, [first, second]: &[Phone; 2]) -> [Call; 2] {
-    println!("the customer's own agent is rung for the true number only");
+    println!("the customer's owner is preferred only for a verified number");
     let call = waits(cluster, &callers.customer, "4008");
-    let offer = second.incoming(0, DEADLINE).expect("a2 is the own agent");
+    let offer = second.incoming(0, DEADLINE).expect("a2 is the owner");
     call.hang_up();
-    offer.ended(DEADLINE).expect("the caller has left");
+    offer.ended(DEADLINE).expect("the offer is cancelled");
     quiet(cluster);
     all_ready(cluster);
     let call = waits(cluster, &callers.false_customer, "4008");
-    let offer = first.incoming(0, DEADLINE).expect("a1 has the next turn");
+    let offer = first.incoming(0, DEADLINE).expect("a1 has been idle longest");
     offer.answer();
-    hears(&call, first.tone_hz(), "the caller hears a1");
+    hears(&call, first.tone_hz(), "the caller connected to a1");
 
-    println!("who is on hold hears the music of the own queue");
+    println!("held callers get their queue's music on hold");
     let repair = waits(cluster, &callers.other, "4009");
     let other = second.incoming(1, DEADLINE).expect("a2 serves that queue");
     other.answer();
-    hears(&repair, second.tone_hz(), "the caller hears a2");
+    hears(&repair, second.tone_hz(), "the caller connected to a2");
     let held = [(&offer, &call, MUSIC_HZ), (&other, &repair, REPAIRS_HZ)];
     for (agent, caller, music_hz) in held {
         caller.audio().forget();
@@ -461,7 +461,7 @@ fn own_agent_is_for_the_customer(cluster: &Cluster, callers: &Callers, [first, s
 
 /// The queue's only agent is busy, and two more callers arrive.
 fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
-    println!("two wait and nobody is free: one alarm, until they have left");
+    println!("two callers wait with no agent available: one alarm, until they hang up");
     let waiting = [&callers.regular, &callers.customer].map(|phone| waits(cluster, phone, "4009"));
     for node in 1..=3 {
         let alarm = stands(cluster, node, "SW0619");
@@ -471,10 +471,10 @@ fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
         }
     }
 
-    println!("the service level does not count them while they can be answered in time");
+    println!("the service level excludes waiting callers who are still within the threshold");
     let figures = cluster.api(1).list("/v1/figures").expect("a list");
     let row = figures.iter().find(|row| row["queue"] == "repairs");
-    let row = row.expect("the queue has figures");
+    let row = row.expect("the queue has stats");
     let counted = ["answered", "waiting", "sl_permille"].map(|name| row[name].as_u64());
     assert_eq!(counted, [Some(1), Some(2), Some(1_000)], "{row:#}");
     let mut command = cluster.client();
@@ -490,7 +490,7 @@ fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
     let shown = console.wait(DEADLINE, |text| text.lines().any(is_shown));
     assert!(shown.is_some(), "{}", console.text());
     console.send("q");
-    assert_eq!(console.ended(DEADLINE), Some(0), "q ends the console");
+    assert_eq!(console.ended(DEADLINE), Some(0), "q quits the console");
 
     waiting.iter().for_each(Call::hang_up);
     for node in 1..=3 {

@@ -64,7 +64,7 @@ fn new_agent_handles_a_call_across_a_node_failure() {
     press(&mut tom, "", "Transferred by Li Na");
     press(&mut tom, "", "Li Na: Wants a new dryer");
     wrap_up(&mut page);
-    eventually(DEADLINE, "the caller and Tom hear each other", || {
+    eventually(DEADLINE, "audio flows between the caller and Tom", || {
         (call.audio().hears(440) && consult.audio().hears(620)).then_some(())
     });
     call.hang_up();

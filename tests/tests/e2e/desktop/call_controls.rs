@@ -49,7 +49,7 @@ fn screen_pop_secure_dtmf_and_conference() {
     await_state(&mut page, "In conference");
     page.assert_accessible("conference");
     page.click("#do-hang_up");
-    eventually(DEADLINE, "the other two talk on", || {
+    eventually(DEADLINE, "the other two parties stay connected", || {
         (call.audio().hears(620) && third.audio().hears(800)).then_some(())
     });
 }

@@ -115,7 +115,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
     let (caller, callee) = (phone(85, "1001"), phone(86, "1002"));
     assert_eq!(callee.register(cluster.service(0), 600), Some(200));
     let call = caller.call(cluster.service(0), "1002");
-    let answered = callee.incoming(0, DEADLINE).expect("it rings");
+    let answered = callee.incoming(0, DEADLINE).expect("the callee rings");
     answered.answer();
     assert!(call.answered(DEADLINE));
 
@@ -126,7 +126,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
 
     // Makes the follower's key due for rotation by the time node 3 reconnects.
     let follower = 3 - cluster.leader();
-    clock.expect("made").leap(cluster.pid(follower), 1);
+    clock.expect("created during startup").leap(cluster.pid(follower), 1);
     cluster.restart(3);
     eventually(DEADLINE, "the node certificate rotates", || {
         cluster.log(follower).into_iter().find(|line| line.to_string().contains("rotated the node certificate"))

@@ -26,7 +26,7 @@ pub(crate) fn page(cluster: &Cluster, program: &Path) -> Browser {
     let node = cluster.api(1).base().to_owned();
     page.open(&format!("{node}/agent#token={}", token.trim()));
     page.shows(DEADLINE, "Signed out");
-    assert_eq!(page.run("location.hash"), "", "the token left the address");
+    assert_eq!(page.run("location.hash"), "", "the token is removed from the URL");
     page
 }
 
@@ -40,13 +40,13 @@ fn clicked_number_is_a_question(cluster: &Cluster, page: &mut Browser) {
     page.run("location.assign('/agent?dial=tel:%2B861020000010')");
     page.shows(DEADLINE, "Call +861020000010?");
     page.press("Escape");
-    eventually(DEADLINE, "the question is gone", || {
+    eventually(DEADLINE, "the confirmation dialog closes", || {
         (page.run("document.querySelector('dialog') === null") == true).then_some(())
     });
     await_state(page, "Ready");
     let calls = cluster.any_api().list("/v1/calls");
-    assert_eq!(calls, Some(Vec::new()), "nobody is called");
-    println!("a clicked number is a question, and Escape says no");
+    assert_eq!(calls, Some(Vec::new()), "no call is placed");
+    println!("click-to-dial asks for confirmation, and Escape cancels");
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     let mut cluster = Cluster::start("customers.toml");
     let customer = json!({"name": "王伟", "tier": "vip", "numbers": ["01020000010"]});
     let made = cluster.api(1).post("/v1/customers", &customer);
-    assert_eq!(made.expect("it answers").status, 200);
+    assert_eq!(made.expect("a response").status, 200);
     let address = "127.0.0.67".parse().expect("an address");
     let phone = Phone::new(address, "1001", &cluster.password("1001"), 440);
     phone.set_policy(Policy::Ring);
@@ -92,12 +92,12 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     let took = killed.elapsed();
     latency::record("another node serves the page", took, MOVED_MAX);
     println!("{}\n", page.shows(DEADLINE, "On call"));
-    assert!(call.view().ended.is_none(), "the call was not touched");
+    assert!(call.view().ended.is_none(), "the call is unaffected");
 
     page.resize((400, 700));
     let root = "document.documentElement";
     let beyond = page.run(&format!("{root}.scrollWidth - {root}.clientWidth"));
-    assert_eq!(beyond, 0, "the page fits beside another window");
+    assert_eq!(beyond, 0, "no horizontal overflow in a narrow window");
     page.shortcut("x");
     println!("{}\n", page.shows(DEADLINE, "Wrap-up"));
     assert!(call.ended(DEADLINE).is_some());
@@ -106,10 +106,10 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     // The case is not due yet.
     page.shortcut("v");
     page.shows(DEADLINE, "Complaint: It leaks");
-    println!("the case that was typed before the kill is opened with the end of wrap-up");
+    println!("the case drafted before the kill is created when wrap-up ends");
     page.shortcut("p");
     await_state(&mut page, "Not ready");
-    eventually(DEADLINE, "the exchange knows of the pause", || {
+    eventually(DEADLINE, "the cluster reports the agent as paused", || {
         let agents = cluster.any_api().list("/v1/agents")?;
         let mut agents = agents.iter().filter(|one| one["id"] == "a1");
         agents.any(|one| one["state"] == "paused").then_some(())
@@ -133,7 +133,7 @@ fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, cal
         await_state(page, "Wrap-up");
         let done = json!({"id": page.run("`done_${Date.now()}`"), "type": "wrap_up_done", "agent": "a1"});
         let answer = cluster.api(2).post("/v1/commands", &done);
-        assert_eq!(answer.expect("it answers").status, 200);
+        assert_eq!(answer.expect("a response").status, 200);
     };
 
     let (first, rings) = next_rings(page, 1);
@@ -149,7 +149,7 @@ fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, cal
     page.shows(DEADLINE, "for the previous call");
     page.press("Escape");
     assert_eq!(page.run("document.getElementById('note').value"), "");
-    eventually(DEADLINE, "the record has the whole note", || {
+    eventually(DEADLINE, "the CDR has the complete note", || {
         let records = json!(cluster.api(2).list("/v1/cdrs")?).to_string();
         records.contains("wants a dryer and more").then_some(())
     });
@@ -167,15 +167,15 @@ fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, cal
     let (_third, rings) = next_rings(page, 3);
     page.press_each("dryer");
     page.shows(DEADLINE, "Your text field has closed");
-    assert!(rings.view().ended.is_none(), "no letter has declined it");
-    println!("the rest of another text presses no key");
+    assert!(rings.view().ended.is_none(), "no keystroke declined the call");
+    println!("typing into a closed field triggers no shortcut");
 }
 
 /// Waits for another second of audio at the phone, and for audio at the softphone.
 pub(crate) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
     let before = phone.loud_tenths();
-    eventually(DEADLINE, "the phone hears the page", || (phone.loud_tenths() >= before + 5).then_some(()));
-    eventually(DEADLINE, "the page hears the phone", || {
+    eventually(DEADLINE, "the phone receives audio", || (phone.loud_tenths() >= before + 5).then_some(()));
+    eventually(DEADLINE, "the softphone receives audio", || {
         let level = page.run("document.getElementById('heard').value");
         level.as_f64().filter(|level| *level > 0.02)
     });
@@ -206,7 +206,7 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     let mut page = page(&cluster, &program);
     start_softphone(&mut page);
     let state = "document.getElementById('phone-state').textContent";
-    eventually(DEADLINE, "the page is a phone", || (page.run(state) == "ready").then_some(()));
+    eventually(DEADLINE, "the softphone is ready", || (page.run(state) == "ready").then_some(()));
 
     // A direct call reaches the softphone of a signed-out agent.
     phone.dial(&format!("sip:1001@{}", cluster.service(0).ip()));
@@ -214,11 +214,11 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     page.shortcut("Enter");
     await_state(&mut page, "On call");
     hear_each_other(&mut page, &phone);
-    println!("page and phone hear each other");
+    println!("audio flows both ways");
     page.shortcut("m");
     page.shows(DEADLINE, "Unmute");
     // The fake microphone beeps at least once a second.
-    eventually(DEADLINE, "the phone hears silence", || {
+    eventually(DEADLINE, "the phone receives silence", || {
         let before = phone.loud_tenths();
         std::thread::sleep(TALK);
         (phone.loud_tenths() == before).then_some(())
@@ -230,7 +230,7 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     assert_eq!(code, 0, "{error}");
     page.shows(DEADLINE, "Transfer");
     hear_each_other(&mut page, &phone);
-    println!("the page is unmuted");
+    println!("the softphone is unmuted");
 
     let owner = |cluster: &Cluster| {
         let calls = cluster.any_api().list("/v1/calls")?;
@@ -238,9 +238,9 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     };
     let node = owner(&cluster).expect("one call");
     cluster.kill(node);
-    eventually(DEADLINE, "another node has the call", || owner(&cluster).filter(|now| *now != node));
+    eventually(DEADLINE, "the call fails over", || owner(&cluster).filter(|now| *now != node));
     hear_each_other(&mut page, &phone);
-    println!("they go on after the node of their call was killed");
+    println!("audio continues after the call's owner is killed");
     page.shortcut("x");
     assert!(phone.wait_for("CALL_CLOSED", DEADLINE), "{:?}", phone.events());
 }

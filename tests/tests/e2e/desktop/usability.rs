@@ -90,7 +90,7 @@ fn typing_changes_no_state() {
     page.press_each(" Ford\n");
     assert_eq!(page.run("document.activeElement.blur(); commands"), json!([]));
     assert_typing_is_inert(&mut page);
-    phone.incoming(0, DEADLINE).expect("it rings").answer();
+    phone.incoming(0, DEADLINE).expect("the phone rings").answer();
     await_state(&mut page, "On call");
     assert_typing_is_inert(&mut page);
     page.run("localStorage.setItem('shortcuts', 'single')");

@@ -27,9 +27,9 @@ trunk = "telco"
 fn start() -> (Cluster, Phone, Phone) {
     let cluster = Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
-        let site = std::fs::read_to_string(&path).expect("the test has set it up");
+        let site = std::fs::read_to_string(&path).expect("readable site file");
         std::fs::write(path, site.replace("[tenant]", "[tenant]\ncountry = \"49\"") + TRUNK)
-            .expect("the test has set it up");
+            .expect("writable site file");
     });
     let psap = Phone::at(([127, 0, 0, 50], 5070).into(), "+4930555001", "", 700);
     let phone = Phone::new([127, 0, 0, 82].into(), "1001", &cluster.password("1001"), 440);
@@ -66,22 +66,22 @@ fn emergency_call_and_callback_work_without_quorum() {
     let (of_second, moved) = (service_of(&cluster, 2), service_of(&cluster, 3));
     assert_eq!(phone.register(of_second, 600), Some(200));
     cluster.kill(3);
-    eventually(DEADLINE, "the addresses move", || (cluster.holder(moved) != 3).then_some(()));
+    eventually(DEADLINE, "node 3's addresses fail over", || (cluster.holder(moved) != 3).then_some(()));
     let mut held = cluster.sip().to_vec();
     held.retain(|address| cluster.holder(*address) == 1);
     cluster.kill(2);
     await_alarm(&cluster, 1, "SW0605");
-    let status = |from: &Phone, to| from.call(held[0], to).ended(DEADLINE).expect("the test has set it up").status;
+    let status = |from: &Phone, to| from.call(held[0], to).ended(DEADLINE).expect("the call is rejected").status;
     assert_eq!(status(&psap, "4008"), Some(503), "no callback is expected yet");
     let impostor = Phone::new([127, 0, 0, 83].into(), "1002", "wrong", 500);
     assert_eq!(status(&impostor, "112"), Some(401));
 
     let call = phone.call(held[0], "112");
-    let answered = psap.incoming(1, DEADLINE).expect("it rings at the service");
+    let answered = psap.incoming(1, DEADLINE).expect("the PSAP rings");
     assert_audio(&call, &answered);
     await_alarm(&cluster, 1, "SW0681");
     call.hang_up();
-    answered.ended(DEADLINE).expect("the BYE is passed on");
+    answered.ended(DEADLINE).expect("the BYE is relayed");
     assert_eq!(status(&phone, "1002"), Some(503));
 
     // The phone is registered on a dead node. One callback per address shows that no address is rebalanced away.
@@ -96,10 +96,10 @@ fn emergency_call_and_callback_work_without_quorum() {
     cluster.restart_alone(3);
     assert_eq!(committed(&cluster, 1), ["112 answered"]);
     for ((answered, callback), address) in callbacks.iter().zip(&held) {
-        eventually(DEADLINE, "the address stays", || (cluster.holder(*address) == 1).then_some(()));
+        eventually(DEADLINE, "the address stays on node 1", || (cluster.holder(*address) == 1).then_some(()));
         assert_audio(answered, callback);
         callback.hang_up();
-        answered.ended(DEADLINE).expect("the BYE is passed on");
+        answered.ended(DEADLINE).expect("the BYE is relayed");
     }
     assert_eq!(committed(&cluster, 1 + held.len())[1..], vec!["1001 answered"; held.len()]);
     await_alarm(&cluster, 2, "SW0681");
@@ -115,7 +115,7 @@ fn journal_survives_a_crash_during_the_call() {
     cluster.kill(3);
     await_alarm(&cluster, 1, "SW0605");
     let call = phone.call(service, "112");
-    assert_audio(&call, &psap.incoming(0, DEADLINE).expect("it rings at the service"));
+    assert_audio(&call, &psap.incoming(0, DEADLINE).expect("the PSAP rings"));
     cluster.kill(1);
     cluster.restart_all_with(&[]);
     assert_eq!(committed(&cluster, 1), ["112 node_lost"]);
@@ -126,7 +126,7 @@ fn survivor_registers_at_the_carrier_for_the_callback() {
     let (mut cluster, carrier, phone) = registration::start(120, "auth = \"register\"");
     let contact = eventually(DEADLINE, "the trunk registers", || carrier.contacts().pop());
     let registered = cluster.sip().iter().find(|address| contact.contains(&address.ip().to_string()));
-    let survivor = cluster.holder(*registered.expect("the test has set it up")) % 3 + 1;
+    let survivor = cluster.holder(*registered.expect("the contact is a service address")) % 3 + 1;
     let service = service_of(&cluster, survivor);
     for node in [survivor % 3 + 1, (survivor + 1) % 3 + 1] {
         cluster.kill_process(node);

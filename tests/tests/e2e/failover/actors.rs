@@ -102,7 +102,7 @@ fn every_kind_of_actor_returns_after_a_panic() {
     let actors = centre.cluster.command_list(&["actor", "list"]);
     let call = actors.iter().find(|actor| actor["kind"] == "call").and_then(|actor| actor["id"].as_str());
     let registered = centre.carrier.registered();
-    for (kind, id) in ENTITIES.into_iter().chain([("call", call.expect("one is up"))]) {
+    for (kind, id) in ENTITIES.into_iter().chain([("call", call.expect("a call actor"))]) {
         let node = centre.actor((kind, id), |_, restarts| restarts == 0);
         centre.run(&["actor", "crash", kind, id]);
         centre.actor((kind, id), |now, restarts| (now, restarts) == (node, 1));
@@ -150,7 +150,7 @@ fn trunk_and_queue_alarms_cover_the_calls_of_all_nodes() {
     for node in 1..=3 {
         assert_eq!(centre.alarm("SW0634"), None);
         let address = (0..6).map(|index| cluster.service(index)).find(|address| cluster.holder(*address) == node);
-        phone.call(address.expect("each node has two"), "030123450").ended(DEADLINE).expect("it is rejected");
+        phone.call(address.expect("each node holds two addresses"), "030123450").ended(DEADLINE).expect("the call is rejected");
     }
     assert_eq!(eventually(DEADLINE, "three rejections", || centre.alarm("SW0634"))["count"], 1);
 

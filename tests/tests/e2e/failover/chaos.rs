@@ -82,7 +82,7 @@ impl Tally {
         for (class, count) in &self.faults {
             let gaps = &self.gaps[class];
             println!(
-                "  {:<18} {count:>4}   gaps p50 {:>6.0}  p90 {:>6.0}  p99 {:>6.0}  at most {:>6.0} ms",
+                "  {:<18} {count:>4}   gaps p50 {:>6.0}  p90 {:>6.0}  p99 {:>6.0}  max {:>6.0} ms",
                 class.name(),
                 quantile(gaps, 0.5),
                 quantile(gaps, 0.9),
@@ -91,12 +91,12 @@ impl Tally {
             );
         }
         println!(
-            "  {} cut links, pauses and vanished machines; {} short ones took longer than 200 ms",
+            "  {} link cuts, pauses and power losses; {} short ones exceeded 200 ms",
             self.unannounced(),
             self.overlong
         );
         println!(
-            "  caught up after p50 {:.1}, at most {:.1} s",
+            "  catch-up time p50 {:.1}, max {:.1} s",
             quantile(&self.caught_up, 0.5),
             quantile(&self.caught_up, 1.0)
         );
@@ -139,12 +139,12 @@ fn run(extent: &Extent, seed: u64) {
         checks.after_fault(&cluster, &mut load, &clients, &what);
         let gaps = load.gaps();
         for found in deaths.judge(&cluster, &expected) {
-            println!("  WRONG {what}: {found}");
+            println!("  FAILED {what}: {found}");
             checks.wrong.push(format!("{what}: {found}"));
         }
         tally.overlong += usize::from(expected.is_overlong);
         println!(
-            "{number:>4} {fault}: caught up after {:.1} s, nothing heard for p50 {:.0}, at most {:.0} ms",
+            "{number:>4} {fault}: caught up after {:.1} s, audio gap p50 {:.0}, max {:.0} ms",
             caught_up.as_secs_f64(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 1.0)
@@ -166,13 +166,13 @@ fn run(extent: &Extent, seed: u64) {
     println!("  {history}");
     println!("  {read}");
     println!(
-        "  calls lost {}, records lost {}, doubled {}, false deaths {} (of {} deaths)",
+        "  calls lost {}, CDRs lost {}, duplicated {}, false node-downs {} (of {})",
         checks.lost_calls, checks.records_lost, checks.records_doubled, deaths.false_deaths, deaths.declared
     );
     for line in &checks.wrong {
-        println!("  WRONG {line}");
+        println!("  FAILED {line}");
     }
-    assert!(checks.wrong.is_empty(), "{} things were wrong; replay with SEED={seed}", checks.wrong.len());
+    assert!(checks.wrong.is_empty(), "{} checks failed; replay with SEED={seed}", checks.wrong.len());
     assert!(2 * tally.unannounced() > extent.faults);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

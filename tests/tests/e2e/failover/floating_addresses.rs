@@ -69,7 +69,7 @@ fn holder(cluster: &Apart, address: u8) -> u8 {
 }
 
 fn one_record(cluster: &Apart, number: &str) {
-    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has a CDR"), || {
         let rows = cluster.any_api().cdrs()?;
         let own = rows.into_iter().filter(|row| row["from"] == number);
         let rows: Vec<Value> = own.collect();
@@ -88,19 +88,19 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
     let at = at.expect("each node holds an address");
 
-    println!("two talk and one waits, all by way of node {victim}, the leader");
+    println!("one connected and one queued call, both via node {victim}, the leader");
     let (caller, called) = (phone(at, "1007", 440), phone(at, "1008", 620));
     let talking = caller.call(moving(at), "1008");
     assert!(talking.answered(DEADLINE), "{:?}", talking.view());
-    let talked_to = called.incoming(0, DEADLINE).expect("it was answered there");
-    hears(&talking, 620, "the caller hears");
-    hears(&talked_to, 440, "the called hears");
+    let talked_to = called.incoming(0, DEADLINE).expect("the callee received the call");
+    hears(&talking, 620, "audio to the caller");
+    hears(&talked_to, 440, "audio to the callee");
     let first = Phone::new(phones(), "5550001", "", 500);
     let waiting = first.call(moving(at), "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
-    hears(&waiting, MUSIC_HZ, "who waits hears music");
+    hears(&waiting, MUSIC_HZ, "music in the queue");
 
-    println!("node {victim} is killed; its machine goes on, with the address");
+    println!("node {victim} is killed; its host stays up and still has the address");
     let stand = [&talking, &talked_to, &waiting];
     for call in stand {
         call.audio().reset();
@@ -108,18 +108,18 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     cluster.kill(victim);
     for (call, hz) in [(&talking, 620), (&talked_to, 440), (&waiting, MUSIC_HZ)] {
         call.audio().forget();
-        hears(call, hz, "goes on");
+        hears(call, hz, "audio after the failover");
         let gap = call.audio().counts().gap_max.as_millis();
-        println!("  nothing was heard for {gap} ms");
+        println!("  audio gap of {gap} ms");
         let view = call.view();
         let told = view.peer_audio.map(|audio| audio.ip());
-        assert_eq!(told, Some(moving(at).ip()), "no phone is told anything: {view:?}");
+        assert_eq!(told, Some(moving(at).ip()), "the media address is unchanged: {view:?}");
     }
     let new = holder(&cluster, at);
     assert_ne!(new, victim);
 
-    println!("the machine of the dead daemon loses the address by itself");
-    let lost = latency::measure(EXPIRED, "the address is gone there", || {
+    println!("the address expires on the dead daemon's host");
+    let lost = latency::measure(EXPIRED, "the address expires on the old host", || {
         let addresses = cluster.addresses(victim);
         (!addresses.contains(&moving(at).ip())).then_some(addresses)
     });
@@ -127,25 +127,25 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
     for call in stand {
         call.audio().forget();
     }
-    hears(&talking, 620, "still heard once it is gone there");
+    hears(&talking, 620, "audio after the address has expired");
 
-    println!("the node comes back, and takes an address again");
+    println!("the node restarts and acquires an address again");
     cluster.run(victim);
     cluster.wait_at_home();
     let agent = phone(at, "1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
-    hears(&waiting, 700, "caller and agent talk");
-    hears(&offer, 500, "agent and caller talk");
+    hears(&waiting, 700, "audio from the agent");
+    hears(&offer, 500, "audio from the caller");
     assert_eq!(talking.hold(), Some(200));
-    hears(&talked_to, MUSIC_HZ, "who is held hears music");
+    hears(&talked_to, MUSIC_HZ, "music on hold");
     assert_eq!(talking.resume(), Some(200));
-    hears(&talked_to, 440, "and then the caller again");
+    hears(&talked_to, 440, "audio after resume");
     talked_to.hang_up();
-    talking.ended(DEADLINE).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller receives a BYE");
     waiting.hang_up();
-    let view = offer.ended(DEADLINE).expect("the agent is told");
+    let view = offer.ended(DEADLINE).expect("the agent receives a BYE");
     assert_eq!(view.phase, Phase::Ended);
     for number in ["1007", "5550001"] {
         one_record(&cluster, number);
@@ -174,16 +174,16 @@ fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
     assert!(inside.registers(DEADLINE), "{}", inside.log());
     let outside = phone(1, "1006", 620);
     inside.dial(&format!("sip:1006@{}", moving(1).ip()));
-    let call = outside.incoming(0, DEADLINE).expect("it rings there");
-    hears(&call, 440, "the caller is heard");
+    let call = outside.incoming(0, DEADLINE).expect("the callee rings");
+    hears(&call, 440, "audio from the caller");
 
     let victim = holder(&cluster, 1);
     cluster.kill(victim);
-    eventually(DEADLINE, "the address has moved", || (holder(&cluster, 1) != victim).then_some(()));
+    eventually(DEADLINE, "the address fails over", || (holder(&cluster, 1) != victim).then_some(()));
     let before = inside.tenths_of(620);
-    eventually(DEADLINE, "the caller hears on", || (inside.tenths_of(620) >= before + 10).then_some(()));
+    eventually(DEADLINE, "the caller still receives audio", || (inside.tenths_of(620) >= before + 10).then_some(()));
     call.audio().forget();
-    hears(&call, 440, "the caller is heard on");
+    hears(&call, 440, "audio from the caller after the failover");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -197,9 +197,9 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
     let at = at.expect("each node holds an address");
     let home = Behind::nat(phones()).expect("a network behind a NAT");
-    let carrier = Behind::filter(CARRIER, moving(at).ip()).expect("a machine with a filter");
+    let carrier = Behind::filter(CARRIER, moving(at).ip()).expect("a host behind a firewall");
 
-    println!("a phone behind a NAT talks with one that is not, and by way of a strict carrier");
+    println!("a phone behind NAT has calls with a public phone, and with a carrier that accepts only one source address");
     let answer = Policy::Answer { after: Duration::ZERO, talk: None };
     let (inside, far) = (
         home.enter(|| Phone::new(home.address(), "1005", &secret("1005"), 440)),
@@ -211,14 +211,14 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     let outside = phone(at, "1006", 620);
     let called = outside.call(moving(at), "1005");
     assert!(called.answered(DEADLINE), "{:?}", called.view());
-    let calling_in = inside.incoming(0, DEADLINE).expect("it rang behind the NAT");
-    hears(&called, 440, "who is behind the NAT is heard");
-    hears(&calling_in, 620, "and hears");
+    let calling_in = inside.incoming(0, DEADLINE).expect("the phone behind NAT rings");
+    hears(&called, 440, "audio from behind the NAT");
+    hears(&calling_in, 620, "audio to the phone behind NAT");
     let calling_out = home.enter(|| inside.call(moving(at), "95551234"));
     assert!(calling_out.answered(DEADLINE), "{:?}", calling_out.view());
-    let at_carrier = far.incoming(0, DEADLINE).expect("it rang at the carrier");
-    hears(&calling_out, 500, "the far end is heard");
-    hears(&at_carrier, 440, "and hears");
+    let at_carrier = far.incoming(0, DEADLINE).expect("the carrier receives the call");
+    hears(&calling_out, 500, "audio from the carrier");
+    hears(&at_carrier, 440, "audio to the carrier");
 
     println!("node {victim} is killed");
     let stand = [(&called, 440), (&calling_in, 620), (&calling_out, 500), (&at_carrier, 440)];
@@ -229,30 +229,30 @@ fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     assert_ne!(holder(&cluster, at), victim);
     for (call, hz) in stand {
         call.audio().forget();
-        hears(call, hz, "goes on");
+        hears(call, hz, "audio after the failover");
         let gap = call.audio().counts().gap_max.as_millis();
-        println!("  nothing was heard for {gap} ms");
+        println!("  audio gap of {gap} ms");
     }
 
-    println!("hold, resume and the end from each side; then a new call to who is behind the NAT");
+    println!("hold, resume and hangup from each side; then a new call to the phone behind NAT");
     assert_eq!(calling_in.hold(), Some(200));
-    hears(&called, MUSIC_HZ, "who is held hears music");
+    hears(&called, MUSIC_HZ, "music on hold");
     assert_eq!(calling_in.resume(), Some(200));
-    hears(&called, 440, "and then the other again");
+    hears(&called, 440, "audio after resume");
     called.hang_up();
-    calling_in.ended(DEADLINE).expect("told behind the NAT");
+    calling_in.ended(DEADLINE).expect("the BYE traverses the NAT");
     at_carrier.hang_up();
-    calling_out.ended(DEADLINE).expect("told behind the NAT");
+    calling_out.ended(DEADLINE).expect("the BYE traverses the NAT");
     let again = outside.call(moving(at), "1005");
     assert!(again.answered(DEADLINE), "{:?}", again.view());
-    hears(&again, 440, "the phone behind the NAT is reached where it registered");
+    hears(&again, 440, "the phone behind NAT is reachable at its registered address");
     again.hang_up();
-    let calls = eventually(DEADLINE, "each call has its record", || {
+    let calls = eventually(DEADLINE, "each call has a CDR", || {
         let rows = cluster.any_api().cdrs()?;
         (rows.len() == 3).then_some(rows)
     });
     assert!(calls.iter().all(|row| row["disposition"] == "answered"), "{calls:#?}");
-    let trunks = cluster.any_api().list("/v1/trunks").expect("a node answers");
+    let trunks = cluster.any_api().list("/v1/trunks").expect("the trunk list");
     assert_eq!(trunks[0]["in_use"], 0, "{trunks:#?}");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -268,19 +268,19 @@ fn node_cut_off_yields_address_that_another_announces() {
     let (caller, called) = (phone(at, "1007", 440), phone(at, "1008", 620));
     let talking = caller.call(moving(at), "1008");
     assert!(talking.answered(DEADLINE), "{:?}", talking.view());
-    let talked_to = called.incoming(0, DEADLINE).expect("it was answered there");
-    hears(&talking, 620, "the caller hears");
-    hears(&talked_to, 440, "the called hears");
+    let talked_to = called.incoming(0, DEADLINE).expect("the callee received the call");
+    hears(&talking, 620, "audio to the caller");
+    hears(&talked_to, 440, "audio to the callee");
     let idle = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
     idle.set_policy(Policy::Refuse(486));
-    eventually(DEADLINE, "a phone over TCP registers", || (idle.registrations() == 1).then_some(()));
+    eventually(DEADLINE, "the TCP phone registers", || (idle.registrations() == 1).then_some(()));
 
-    println!("node {alone} loses the others, and phones reach all of them");
+    println!("node {alone} is partitioned from its peers; phones still reach every node");
     for call in [&talking, &talked_to] {
         call.audio().reset();
     }
     cluster.isolate(alone);
-    eventually(DEADLINE, "it gives its address up", || {
+    eventually(DEADLINE, "the node releases its address", || {
         let said = "another node announced this service address; releasing it";
         let log = cluster.log(alone);
         let said = log.iter().any(|event| event["fields"]["message"] == said);
@@ -288,24 +288,24 @@ fn node_cut_off_yields_address_that_another_announces() {
     });
     for (call, hz) in [(&talking, 620), (&talked_to, 440)] {
         call.audio().forget();
-        hears(call, hz, "they talk on by way of the new holder");
+        hears(call, hz, "audio via the new holder");
         let gap = call.audio().counts().gap_max.as_millis();
-        println!("  nothing was heard for {gap} ms");
+        println!("  audio gap of {gap} ms");
     }
 
-    println!("the phone over TCP is told that its connection is dead, and can be called");
+    println!("the TCP phone's stale connection is reset, and it is reachable again");
     let other = phone(at, "1010", 500);
-    eventually(DEADLINE, "it is called", || {
+    eventually(DEADLINE, "the TCP phone receives a call", || {
         let refused = other.call(moving(at), "1009").ended(DEADLINE);
         refused.filter(|_| !idle.calls().is_empty())
     });
     assert!(idle.registrations() > 1, "over a new connection");
 
-    println!("and when it reaches the others again, the call has one owner and one record");
+    println!("after the partition heals, the call has one owner and one CDR");
     cluster.rejoin(alone);
     cluster.wait_at_home();
     talked_to.hang_up();
-    talking.ended(DEADLINE).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller receives a BYE");
     one_record(&cluster, "1007");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -327,17 +327,17 @@ fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
         let is_busy = request.method() == Some("INVITE") && std::mem::replace(&mut is_ringing, true);
         is_busy.then(|| response_to(request, 486))
     });
-    eventually(DEADLINE, "it registers", || (called.registrations() == 1).then_some(()));
+    eventually(DEADLINE, "the callee registers", || (called.registrations() == 1).then_some(()));
     let caller = phone(at, "1007", 440);
     let call = caller.call(moving(at), "1009");
     let rings = call.wait(DEADLINE, |view| view.phase == Phase::Ringing);
-    rings.expect("the caller hears it ring");
+    rings.expect("the caller gets ringback");
     cluster.pull_plug(victim);
-    eventually(DEADLINE, "it is called anew", || (called.calls().len() == 2).then_some(()));
+    eventually(DEADLINE, "the callee gets a new INVITE", || (called.calls().len() == 2).then_some(()));
     // A refusal would have been committed before this registration.
     assert_eq!(caller.register(moving(at), 600), Some(200));
     call.hang_up();
-    let status = call.ended(DEADLINE).expect("it is cancelled").status;
-    assert_eq!(status, Some(487), "it was still ringing");
+    let status = call.ended(DEADLINE).expect("the call is cancelled").status;
+    assert_eq!(status, Some(487), "the call was still ringing");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

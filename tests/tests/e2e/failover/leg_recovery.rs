@@ -80,7 +80,7 @@ fn is_at_first_node(page: &mut Browser, protocol: &str) -> bool {
 
 /// The call has audio again, the caller's BYE reaches the softphone, and the next call rings there.
 fn assert_call_continues(cluster: &Apart, page: &mut Browser, caller: &mut Baresip) {
-    eventually(DEADLINE, "the event stream moves", || (!is_at_first_node(page, "strowger")).then_some(()));
+    eventually(DEADLINE, "the event stream fails over", || (!is_at_first_node(page, "strowger")).then_some(()));
     page.shows_in(DEADLINE, "#phone-state", "on call");
     hear_each_other(page, caller);
     await_state(page, "On call");
@@ -98,8 +98,8 @@ fn softphone_outlives_first_node(owner: u8) {
         return;
     };
     let failed_at = cluster.pull_plug(1);
-    eventually(DETECTION_MAX, "the softphone moves", || (!is_at_first_node(&mut page, "sip")).then_some(()));
-    println!("connected elsewhere after {:?}", failed_at.elapsed());
+    eventually(DETECTION_MAX, "the softphone fails over", || (!is_at_first_node(&mut page, "sip")).then_some(()));
+    println!("reconnected to another node after {:?}", failed_at.elapsed());
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
@@ -125,7 +125,7 @@ fn softphone_ignores_a_stall_but_leaves_an_isolated_node() {
     hear_each_other(&mut page, &caller);
     assert!(is_at_first_node(&mut page, "sip"));
     cluster.isolate(1);
-    eventually(DEADLINE, "the softphone moves", || (!is_at_first_node(&mut page, "sip")).then_some(()));
+    eventually(DEADLINE, "the softphone fails over", || (!is_at_first_node(&mut page, "sip")).then_some(()));
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
@@ -203,7 +203,7 @@ fn caller_of_an_agent_lost_with_another_node_is_requeued() {
     drop(agent);
     hears(&call, MUSIC_HZ, "on hold");
     let offer = colleague.incoming(0, DEADLINE).expect("the caller is requeued");
-    hears(&offer, 440, "the colleague hears the caller");
+    hears(&offer, 440, "audio from the caller to the colleague");
     offer.hang_up();
     one_record(&cluster, "4008");
 }

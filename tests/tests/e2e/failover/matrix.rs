@@ -91,14 +91,14 @@ fn rows() -> impl Iterator<Item = &'static Row> {
 
 const ROWS: [Row; 18] = [
     Row {
-        name: "dials the customer of a callback",
+        name: "dialling a callback customer",
         word: "dialling",
         passes: None,
         from: "1018",
         begin: |scene| scene.is_called_back("1018", "4005", ("a5", "1019"), |[caller, _]| caller),
         meanwhile: nothing,
         after: |_, begun| {
-            begun.calls[0].ended(DEADLINE).expect("the attempt is over");
+            begun.calls[0].ended(DEADLINE).expect("the attempt ends");
             let again = rings_now(&begun.phones[0]);
             again.answer();
             let offer = rings_now(&begun.phones[1]);
@@ -108,14 +108,14 @@ const ROWS: [Row; 18] = [
         records: &["node_lost", "answered"],
     },
     Row {
-        name: "asks an agent to call back",
+        name: "offering a callback to an agent",
         word: "offered",
         passes: None,
         from: "1020",
         begin: |scene| scene.is_called_back("1020", "4006", ("a6", "1021"), |[_, agent]| agent),
         meanwhile: nothing,
         after: |_, begun| {
-            begun.calls[0].ended(DEADLINE).expect("the ringing is over");
+            begun.calls[0].ended(DEADLINE).expect("the offer is cancelled");
             let again = rings_now(&begun.phones[1]);
             again.answer();
             let dialled = rings_now(&begun.phones[0]);
@@ -126,14 +126,14 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "rings at an extension",
+        name: "ringing an extension",
         word: "ringing",
         passes: None,
         from: "1001",
         begin: |scene| {
             let begun = scene.dials("1001", "1002");
             let rings = |view: &strowger_tests::phone::View| view.phase == Phase::Ringing;
-            begun.calls[0].wait(DEADLINE, rings).expect("he hears it ring");
+            begun.calls[0].wait(DEADLINE, rings).expect("the caller gets ringback");
             begun
         },
         meanwhile: nothing,
@@ -141,7 +141,7 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "rings, and is heard before the answer",
+        name: "ringing with early media",
         word: "ringing",
         passes: None,
         from: "1026",
@@ -163,7 +163,7 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is offered to an agent",
+        name: "offered to an agent",
         word: "offered",
         passes: None,
         from: "5550001",
@@ -176,7 +176,7 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "waits in a queue",
+        name: "waiting in a queue",
         word: "queued",
         passes: None,
         from: "5550002",
@@ -189,7 +189,7 @@ const ROWS: [Row; 18] = [
         after: |scene, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after");
             scene.signs_in("a2");
-            let offer = begun.phones[1].incoming(0, DEADLINE).expect("his turn");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("the call is offered");
             offer.answer();
             Some([begun.calls[0].clone(), offer])
         },
@@ -206,14 +206,14 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "talks with an agent",
+        name: "connected to an agent",
         word: "bridged",
         passes: None,
         from: "5550003",
         begin: |scene| {
             scene.signs_in("a3");
             let mut begun = scene.joins("5550003", "4003", "1007");
-            let offer = begun.phones[1].incoming(0, DEADLINE).expect("it is offered");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("the call is offered");
             offer.answer();
             begun.calls.push(offer);
             begun.hear_each_other();
@@ -224,7 +224,7 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is held by the caller",
+        name: "held by the caller",
         word: "held",
         passes: None,
         from: "1008",
@@ -243,7 +243,7 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is held by the called",
+        name: "held by the callee",
         word: "held",
         passes: None,
         from: "1010",
@@ -262,20 +262,20 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is hung up as the node dies",
+        name: "hung up as the node dies",
         word: "bridged",
         passes: None,
         from: "1014",
         begin: |scene| scene.talks("1014", "1015"),
         meanwhile: |begun| begun.calls[0].hang_up(),
         after: |_, begun| {
-            begun.calls[1].ended(DEADLINE).expect("the called is told");
+            begun.calls[1].ended(DEADLINE).expect("the callee receives a BYE");
             None
         },
         records: &["answered"],
     },
     Row {
-        name: "is put on hold as the node dies",
+        name: "put on hold as the node dies",
         word: "bridged",
         passes: None,
         from: "1016",
@@ -285,11 +285,11 @@ const ROWS: [Row; 18] = [
             begun.asked = Some(thread::spawn(move || holder.hold()));
         },
         after: |scene, begun| {
-            let asked = begun.asked.take().expect("somebody asked");
-            let status = asked.join().expect("the phone asserts nothing");
+            let asked = begun.asked.take().expect("a pending hold request");
+            let status = asked.join().expect("phone thread does not panic");
             // The request to the dead holder is lost, and the phone retransmits it.
             if matches!(scene.takeover, Takeover::Address) {
-                assert_eq!(status, Some(200), "the next holder answers");
+                assert_eq!(status, Some(200), "the new holder responds");
             }
             if status == Some(200) {
                 hears(&begun.calls[1], MUSIC_HZ, "music");
@@ -300,20 +300,20 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is being cleared",
+        name: "being cleared",
         word: "clearing",
         passes: Some(|begun| begun.calls[0].hang_up()),
         from: "1022",
         begin: |scene| scene.talks("1022", "1023"),
         meanwhile: nothing,
         after: |_, begun| {
-            begun.calls[1].ended(DEADLINE).expect("the called is told");
+            begun.calls[1].ended(DEADLINE).expect("the callee receives a BYE");
             None
         },
         records: &["answered"],
     },
     Row {
-        name: "is passed on to a colleague",
+        name: "blind transfer ringing",
         word: "transferring",
         passes: None,
         from: "1028",
@@ -321,7 +321,7 @@ const ROWS: [Row; 18] = [
             let mut begun = scene.talks("1028", "1029");
             begun.phones.push(scene.phone("1030", OTHER_HZ));
             assert_eq!(begun.calls[1].refer("1030"), Some(202));
-            begun.phones[2].incoming(0, DEADLINE).expect("it rings there");
+            begun.phones[2].incoming(0, DEADLINE).expect("the transfer target rings");
             hears(&begun.calls[0], MUSIC_HZ, "music before");
             begun
         },
@@ -329,13 +329,13 @@ const ROWS: [Row; 18] = [
         after: |_, begun| {
             let again = rings_again(&begun.phones[2]);
             again.answer();
-            begun.calls[1].ended(DEADLINE).expect("the first phone is let go");
+            begun.calls[1].ended(DEADLINE).expect("the transferor is released");
             Some([begun.calls[0].clone(), again])
         },
         records: &["answered"],
     },
     Row {
-        name: "is forwarded, and rings",
+        name: "forwarded and ringing",
         word: "ringing",
         passes: None,
         from: "1091",
@@ -344,7 +344,7 @@ const ROWS: [Row; 18] = [
             let caller = scene.phone("1091", CALLER_HZ);
             let called = scene.phone("1093", OTHER_HZ);
             let call = caller.call(scene.dying, "1092");
-            called.incoming(0, DEADLINE).expect("it rings there");
+            called.incoming(0, DEADLINE).expect("the forwarding target rings");
             Begun { phones: vec![caller, called], calls: vec![call], asked: None, callback: None, connected: None }
         },
         meanwhile: nothing,
@@ -352,7 +352,7 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is answered, and the ACK is lost",
+        name: "answered, with the ACK lost",
         word: "bridged",
         passes: None,
         from: "1012",
@@ -366,21 +366,21 @@ const ROWS: [Row; 18] = [
         records: &["answered"],
     },
     Row {
-        name: "is told something",
+        name: "playing an announcement",
         word: "announcing",
         passes: None,
         from: "5550004",
         begin: |scene| scene.joins("5550004", "4004", "1024"),
         meanwhile: nothing,
         after: |_, begun| {
-            let told = begun.calls[0].ended(DEADLINE).expect("it ends after that");
+            let told = begun.calls[0].ended(DEADLINE).expect("the call ends after the announcement");
             assert!(told.ended_by_peer, "{told:?}");
             None
         },
         records: &["rejected"],
     },
     Row {
-        name: "is greeted",
+        name: "playing the queue greeting",
         word: "queued",
         passes: None,
         from: "5550005",
@@ -393,7 +393,7 @@ const ROWS: [Row; 18] = [
         after: |scene, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after the greeting");
             scene.signs_in("a7");
-            let offer = begun.phones[1].incoming(0, DEADLINE).expect("his turn");
+            let offer = begun.phones[1].incoming(0, DEADLINE).expect("the call is offered");
             offer.answer();
             Some([begun.calls[0].clone(), offer])
         },
@@ -411,8 +411,8 @@ fn rings_now(phone: &Phone) -> Call {
 
 /// Waits until the phone's first call ends and the phone rings again.
 fn rings_again(phone: &Phone) -> Call {
-    let first = phone.incoming(0, DEADLINE).expect("as before");
-    first.ended(DEADLINE).expect("the first ringing is over");
+    let first = phone.incoming(0, DEADLINE).expect("the first call");
+    first.ended(DEADLINE).expect("the first call ends");
     rings_now(phone)
 }
 
@@ -430,8 +430,8 @@ impl Begun {
     }
 
     fn hear_each_other(&self) {
-        hears(&self.calls[0], OTHER_HZ, "the caller hears");
-        hears(&self.calls[1], CALLER_HZ, "and is heard");
+        hears(&self.calls[0], OTHER_HZ, "audio to the caller");
+        hears(&self.calls[1], CALLER_HZ, "audio from the caller");
     }
 }
 
@@ -462,7 +462,7 @@ impl Scene {
         called.set_policy(policy);
         let call = caller.call(self.dying, to);
         let mut calls = vec![call];
-        let other = called.incoming(0, DEADLINE).expect("it rings there");
+        let other = called.incoming(0, DEADLINE).expect("the callee rings");
         if matches!(policy, Policy::Answer { .. }) {
             assert!(calls[0].answered(DEADLINE), "{:?}", calls[0].view());
             calls.push(other);
@@ -498,13 +498,13 @@ impl Scene {
         let caller = self.phone(from, CALLER_HZ);
         let own = self.phone(extension, OTHER_HZ);
         let api = self.cluster.any_api();
-        let (ring, callback) = eventually(TURNS, "the dying node calls back", || {
+        let (ring, callback) = eventually(TURNS, "the victim places the callback", || {
             let call = caller.call(self.dying, to);
             assert!(call.answered(DEADLINE), "{:?}", call.view());
             hears(&call, MUSIC_HZ, "music");
             call.audio().dial("1");
-            call.ended(DEADLINE).expect("the exchange hangs up");
-            let callback = eventually(DEADLINE, "the callback stands", || {
+            call.ended(DEADLINE).expect("the PBX hangs up");
+            let callback = eventually(DEADLINE, "the callback is listed", || {
                 let rows = api.list("/v1/callbacks")?;
                 let row = rows.into_iter().find(|row| row["number"] == from)?;
                 row["id"].as_str().map(str::to_owned)
@@ -512,7 +512,7 @@ impl Scene {
             let phone = rung([&caller, &own]);
             let before = phone.calls().len();
             self.signs_in(agent);
-            let ring = phone.incoming(before, DEADLINE).expect("it rings");
+            let ring = phone.incoming(before, DEADLINE).expect("the phone rings");
             let calls = api.list("/v1/calls").unwrap_or_default();
             let mut calls = calls.iter();
             let here = |row: &Value| node_number(&row["node"]) == Some(self.victim);
@@ -520,7 +520,7 @@ impl Scene {
                 return Some((ring, callback));
             }
             self.command(&["callback", "cancel", &callback]);
-            ring.ended(DEADLINE).expect("it is taken back");
+            ring.ended(DEADLINE).expect("the callback is cancelled");
             self.command(&["agent", "sign-out", agent]);
             None
         });
@@ -540,7 +540,7 @@ impl Scene {
                 scope.spawn(|| {
                     let begun = (row.begin)(self);
                     if row.passes.is_none() {
-                        eventually(DEADLINE, &format!("{}: it is {}", row.name, row.word), || {
+                        eventually(DEADLINE, &format!("{}: the state is {}", row.name, row.word), || {
                             (self.word(row)? == row.word).then_some(())
                         });
                     }
@@ -560,13 +560,13 @@ impl Scene {
         }
         for (holder, held, hz) in [(caller, other, CALLER_HZ), (other, caller, OTHER_HZ)] {
             assert_eq!(holder.hold(), Some(200), "{}", row.name);
-            hears(held, MUSIC_HZ, "who is held hears music");
+            hears(held, MUSIC_HZ, "music on hold");
             assert_eq!(holder.resume(), Some(200), "{}", row.name);
-            hears(held, hz, "and then the other again");
+            hears(held, hz, "audio after resume");
         }
         let (ends, told) = if caller_ends { (caller, other) } else { (other, caller) };
         ends.hang_up();
-        told.ended(DEADLINE).expect("the other side is told");
+        told.ended(DEADLINE).expect("the other side receives a BYE");
     }
 
     /// Checks the CDR dispositions, and that the last CDR's talk time matches the phones'.
@@ -575,7 +575,7 @@ impl Scene {
             Some(id) => record["callback"] == *id,
             None => record["from"] == row.from,
         };
-        let what = format!("{}: {} records", row.name, row.records.len());
+        let what = format!("{}: {} CDRs", row.name, row.records.len());
         let records = eventually(LATE, &what, || {
             let all = self.cluster.any_api().cdrs()?;
             let own: Vec<Value> = all.into_iter().filter(own).collect();
@@ -589,16 +589,16 @@ impl Scene {
         let (began, ended) =
             (began.into_iter().chain([begun.connected]).flatten().max(), ended.into_iter().flatten().max());
         let talked = ended.zip(began).map(|(ended, began)| ended - began);
-        let talked = u64::try_from(talked.expect("they talked").as_millis()).expect("not long");
-        let record = records.last().expect("there is a record");
-        let recorded = record["talk_ms"].as_u64().expect("a talk is recorded");
+        let talked = u64::try_from(talked.expect("the parties were connected").as_millis()).expect("fits in u64");
+        let record = records.last().expect("at least one CDR");
+        let recorded = record["talk_ms"].as_u64().expect("the CDR has a talk time");
         // Exclude the talk time before each transfer.
         let before = record["transfers"].as_array().into_iter().flatten();
         let before = before.filter_map(|one| one["talk_ms"].as_u64());
         let recorded = recorded - before.sum::<u64>();
         assert!(
             recorded.abs_diff(talked) < TRUE_MS,
-            "{}: talked {talked} ms, {recorded} recorded: {record:#}",
+            "{}: talk time {talked} ms, but {recorded} ms in the CDR: {record:#}",
             row.name
         );
     }
@@ -611,7 +611,7 @@ impl Scene {
     /// Checks that each queue counted each caller once, and no caller was lost or missed.
     fn check_figures(&self) {
         let figures = self.cluster.any_api().list("/v1/figures");
-        for row in figures.expect("a node answers") {
+        for row in figures.expect("the queue stats") {
             let count = |name: &str| row[name].as_u64().unwrap_or(0);
             let served = count("answered") + count("callback_taken");
             assert_eq!(count("offered"), served, "{row:#}");
@@ -632,19 +632,19 @@ fn state_of(row: &Row, calls: &[Value]) -> Option<String> {
 fn results<T>(threads: Vec<thread::ScopedJoinHandle<'_, T>>) -> Vec<T> {
     let results: Vec<_> = threads.into_iter().map(|one| one.join()).collect();
     let is_well = results.iter().all(Result::is_ok);
-    assert!(is_well, "a state did not go as expected; see above");
+    assert!(is_well, "a case failed; see above");
     results.into_iter().flatten().collect()
 }
 
 /// Checks that the cases cover exactly the call states of the API.
 fn check_rows(cluster: &Apart) {
     let described = cluster.any_api().get("/v1/openapi.json");
-    let described = described.expect("a node answers").json;
+    let described = described.expect("the OpenAPI document").json;
     let words = described["components"]["schemas"]["CallState"]["enum"].as_array();
     let words: BTreeSet<&str> =
-        words.expect("the states of calls are described").iter().filter_map(Value::as_str).collect();
+        words.expect("the schema lists the call states").iter().filter_map(Value::as_str).collect();
     let rows: BTreeSet<&str> = rows().map(|row| row.word).collect();
-    assert_eq!(words, rows, "each state has a row, each row a state");
+    assert_eq!(words, rows, "the cases cover exactly the API's call states");
 }
 
 fn every_state_outlives_its_node(takeover: Takeover) {
@@ -684,10 +684,10 @@ fn every_state_outlives_its_node(takeover: Takeover) {
     }
     // A single request, because the short-lived states end within seconds.
     let calls = scene.cluster.any_api().list("/v1/calls");
-    let calls = calls.expect("a node answers");
+    let calls = calls.expect("the call list");
     for row in rows().filter(|row| row.passes.is_none()) {
         let word = state_of(row, &calls);
-        assert_eq!(word.as_deref(), Some(row.word), "{} still", row.name);
+        assert_eq!(word.as_deref(), Some(row.word), "{}: the state is unchanged before the kill", row.name);
     }
     for (row, begun) in rows().zip(&begun) {
         row.passes.inspect(|passes| passes(begun));
@@ -700,7 +700,7 @@ fn every_state_outlives_its_node(takeover: Takeover) {
     for (row, begun) in rows().zip(&mut begun) {
         (row.meanwhile)(begun);
     }
-    println!("{takeover:?}: node {victim}, the leader, is killed under {} calls", rows().count());
+    println!("{takeover:?}: node {victim}, the leader, is killed with {} active calls", rows().count());
     let scene = &scene;
     let pairs = thread::scope(|scope| {
         let rows = rows().zip(&mut begun).enumerate();
@@ -720,7 +720,7 @@ fn every_state_outlives_its_node(takeover: Takeover) {
     for ((row, begun), pair) in rows().zip(&begun).zip(&pairs) {
         scene.check_records(row, begun, pair.as_ref());
     }
-    eventually(LATE, "no call is left", || scene.cluster.any_api().list("/v1/calls")?.is_empty().then_some(()));
+    eventually(LATE, "no calls remain", || scene.cluster.any_api().list("/v1/calls")?.is_empty().then_some(()));
     scene.check_figures();
     assert!(scene.cluster.panics().is_empty(), "{:#?}", scene.cluster.panics());
 }

@@ -108,11 +108,11 @@ impl Parties {
     fn dial(&mut self, server: SocketAddr, number: &str) {
         let is_inbound = number == "4001";
         let (from, to) = if is_inbound { (&self.carrier, &self.phone) } else { (&self.phone, &self.carrier) };
-        eventually(DEADLINE, "the address is served", || from.options(server));
+        eventually(DEADLINE, "the address answers OPTIONS", || from.options(server));
         let before = to.calls().len();
         let caller = from.call(server, number);
         assert!(caller.answered(DEADLINE), "{number} at {server}: {:?}", caller.view());
-        let callee = to.incoming(before, DEADLINE).expect("it was answered");
+        let callee = to.incoming(before, DEADLINE).expect("the callee received the call");
         let ends = if is_inbound { (caller, callee) } else { (callee, caller) };
         for (end, foreign) in [(&ends.0, "10.1.2."), (&ends.1, "10.1.1.")] {
             let message = String::from_utf8(end.peer_message().bytes()).expect("text");
@@ -160,7 +160,7 @@ fn inferred_networks_survive_a_link_and_a_node_failure() {
     for net in [PHONES, CARRIER] {
         let unplugged = holder(&cluster, &group);
         run_ip(&format!("link set net{net}n{unplugged} down"));
-        eventually(DEADLINE, "the group moves", || (holder(&cluster, &group) != unplugged).then_some(()));
+        eventually(DEADLINE, "the address group fails over", || (holder(&cluster, &group) != unplugged).then_some(()));
         parties.assert_audio();
         run_ip(&format!("link set net{net}n{unplugged} up"));
     }
@@ -192,7 +192,7 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
     // The first 20 s after startup are treated as post-outage recovery.
     assert!(established.ended(Duration::from_secs(20)).is_none());
     gateway.withhold_acks(true);
-    let callee = parties.phone.incoming(0, DEADLINE).expect("it was answered");
+    let callee = parties.phone.incoming(0, DEADLINE).expect("the callee received the call");
     parties.calls.push((established, callee));
     parties.dial(at(CARRIER, 21), "4001");
     let unacknowledged = gateway.call(at(CARRIER, 21), "4001");
@@ -202,7 +202,7 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
         run_ip(&format!("link set net{CARRIER}n{node} nomaster"));
     }
     run_ip(&format!("link set net{PHONES}n{unplugged} down"));
-    eventually(DEADLINE, "the group moves", || (holder(&cluster, &group) != unplugged).then_some(()));
+    eventually(DEADLINE, "the address group fails over", || (holder(&cluster, &group) != unplugged).then_some(()));
     let ended = parties.calls[1].1.ended(Duration::from_secs(8));
     assert!(ended.is_none(), "{ended:?}");
     for node in cluster.numbers() {
@@ -257,7 +257,7 @@ fn one_carrier_address_serves_all_calls_through_regrouping() {
     parties.hang_up();
     let survivor = holder(&cluster, &[at(PHONES, 22), at(CARRIER, 22)]);
     let other = cluster.running().find(|node| *node != survivor);
-    cluster.kill(other.expect("two are left"));
+    cluster.kill(other.expect("two running nodes"));
     parties.dial(at(PHONES, 22), "112");
     parties.hang_up();
 }
@@ -291,7 +291,7 @@ fn reinvite_failover_keeps_each_leg_on_its_network() {
 
     parties.carrier.set_policy(Policy::Ring);
     let _caller = parties.phone.call(at(PHONES, 1), "95550002");
-    let orphan = parties.carrier.incoming(2, DEADLINE).expect("it rings");
+    let orphan = parties.carrier.incoming(2, DEADLINE).expect("the carrier rings");
     cluster.kill(1);
     assert!(orphan.ended(DEADLINE).is_some(), "the orphaned leg is cancelled");
     eventually(DEADLINE, "each leg is re-INVITEd", || (parties.reinvites() >= 4).then_some(()));

@@ -61,15 +61,15 @@ fn pair(cluster: &Cluster, holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u3
     b.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let call = a.call(server, &users[1]);
     assert!(call.answered(DEADLINE), "{} calls {}: {:?}", users[0], users[1], call.view());
-    let other = b.incoming(0, DEADLINE).expect("it was answered there");
-    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("the caller hears the called");
-    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("the called hears the caller");
+    let other = b.incoming(0, DEADLINE).expect("the callee received the call");
+    call.wait(DEADLINE, |_| call.audio().hears(620)).expect("audio to the caller");
+    other.wait(DEADLINE, |_| other.audio().hears(440)).expect("audio to the callee");
     Pair { node, number: users[0].clone(), call, other, phones: (a, b) }
 }
 
 /// A distinct IP address per caller, because concurrent guest calls are limited per source address.
 fn stranger(place: u64) -> IpAddr {
-    IpAddr::from([127, 0, 1, u8::try_from(place).expect("few callers")])
+    IpAddr::from([127, 0, 1, u8::try_from(place).expect("fits in u8")])
 }
 
 /// A caller in the queue, through `node`.
@@ -101,7 +101,7 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
     for (index, &address) in cluster.sip().iter().enumerate() {
         threads.push(std::thread::spawn(move || {
             let number = format!("556{index:04}");
-            let place = 1 + u64::try_from(index).expect("small");
+            let place = 1 + u64::try_from(index).expect("fits in u64");
             let phone = Phone::new(stranger(place), &number, "", 440);
             // An impatient caller: dials again every 200 ms until one call is answered.
             let mut calls: Vec<Call> = Vec::new();
@@ -122,7 +122,7 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
             (address, answered.map_or(DEADLINE, |at| at.saturating_duration_since(killed_at)))
         }));
     }
-    threads.into_iter().map(|thread| thread.join().expect("it asserts nothing")).collect()
+    threads.into_iter().map(|thread| thread.join().expect("caller thread does not panic")).collect()
 }
 
 /// Kills one node under load, checks all failover guarantees, and restarts it.
@@ -149,32 +149,32 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
 
     let killed_at = cluster.kill(victim);
     for (address, outage) in outages(cluster, killed_at) {
-        assert!(outage < DEADLINE, "{address} takes no new call");
-        latency::record(&format!("  {address} takes a new call"), outage, OUTAGE_MAX);
+        assert!(outage < DEADLINE, "{address} accepts no new call");
+        latency::record(&format!("  {address} accepts a new call"), outage, OUTAGE_MAX);
     }
 
     check_audio(&pairs, victim, killed_at);
     check_taken_over(&pairs, victim);
-    let order = order_of(&queue_order(&survivor_api).expect("a survivor answers"), &all);
+    let order = order_of(&queue_order(&survivor_api).expect("a response from a survivor"), &all);
     assert_eq!(order, all, "waiting callers keep their order");
     for caller in &callers {
         let ended = caller.call.view().ended.is_some();
-        assert!(!ended, "{} was cut off", caller.number);
+        assert!(!ended, "{} was dropped", caller.number);
         // The greeting played before the kill, and must not be replayed.
         assert!(!caller.call.audio().hears(GREETING_HZ));
         caller.call.audio().forget();
         caller
             .call
             .wait(DEADLINE, |_| caller.call.audio().hears(MUSIC_HZ))
-            .unwrap_or_else(|| panic!("{} hears no music", caller.number));
+            .unwrap_or_else(|| panic!("{} receives no music", caller.number));
     }
-    println!("  all {} waiting callers kept their order and hear music", callers.len());
+    println!("  all {} queued callers kept their position and receive music", callers.len());
     check_registrations(cluster, &survivor_api, &pairs);
     let lost = addresses_of(&held, victim);
     for address in &lost {
         register_over_tcp(cluster, *address);
     }
-    println!("  phones over TCP reconnect and register at {lost:?}");
+    println!("  TCP phones reconnect and register at {lost:?}");
 
     for pair in &pairs {
         pair.call.hang_up();
@@ -221,20 +221,20 @@ fn check_taken_over(pairs: &[Pair], victim: u64) {
         let ends = [("caller", &pair.call, 620), ("called", &pair.other, 440)];
         for (end, call, hz) in ends {
             let counts = call.audio().counts();
-            println!("  node {victim}, dead: the {end} heard nothing for {} ms", counts.gap_max.as_millis());
+            println!("  node {victim}, dead: the {end} had an audio gap of {} ms", counts.gap_max.as_millis());
             call.audio().forget();
             call.wait(DEADLINE, |_| call.audio().hears(hz))
-                .unwrap_or_else(|| panic!("the {end} of {} hears nothing", pair.number));
+                .unwrap_or_else(|| panic!("the {end} of {} receives no audio", pair.number));
             assert!(call.view().ended.is_none(), "{}", pair.number);
         }
         assert_eq!(pair.call.hold(), Some(200), "the caller holds");
         assert_eq!(pair.call.resume(), Some(200), "the caller resumes");
-        assert_eq!(pair.other.hold(), Some(200), "the called holds");
-        assert_eq!(pair.other.resume(), Some(200), "the called resumes");
+        assert_eq!(pair.other.hold(), Some(200), "the callee holds");
+        assert_eq!(pair.other.resume(), Some(200), "the callee resumes");
         for (end, call, hz) in ends {
             call.audio().forget();
             call.wait(DEADLINE, |_| call.audio().hears(hz))
-                .unwrap_or_else(|| panic!("the {end} hears nothing after the hold"));
+                .unwrap_or_else(|| panic!("the {end} receives no audio after the hold"));
         }
     }
 }
@@ -244,7 +244,7 @@ fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
     let talked = pairs.iter().map(|pair| (&pair.number, "answered"));
     let waited = callers.iter().map(|caller| (&caller.number, "abandoned"));
     for (number, disposition) in talked.chain(waited) {
-        let rows: Vec<Value> = eventually(DEADLINE, &format!("{number} has its record"), || {
+        let rows: Vec<Value> = eventually(DEADLINE, &format!("{number} has its CDRs"), || {
             let rows = api.cdrs()?;
             let own: Vec<Value> = rows
                 .into_iter()
@@ -255,16 +255,16 @@ fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
         });
         assert_eq!(rows.len(), round, "{number}: {rows:#?}");
     }
-    println!("  one record for each call");
+    println!("  one CDR per call");
 }
 
 /// Checks that all registrations still exist, and the phones can be called.
 fn check_registrations(cluster: &Cluster, api: &Api, pairs: &[Pair]) {
-    let rows = api.list("/v1/registrations").expect("a survivor answers");
+    let rows = api.list("/v1/registrations").expect("a response from a survivor");
     for pair in pairs {
         let found =
             rows.iter().any(|row| row["extension"].as_str().is_some_and(|extension| extension.contains(&pair.number)));
-        assert!(found, "{} is registered no more: {rows:#?}", pair.number);
+        assert!(found, "{} is no longer registered: {rows:#?}", pair.number);
     }
     let caller = Phone::new(local(79), "1020", &cluster.password("1020"), 700);
     for pair in pairs {
@@ -273,7 +273,7 @@ fn check_registrations(cluster: &Cluster, api: &Api, pairs: &[Pair]) {
         phone.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
         let call = caller.call(cluster.service(0), &pair.number);
         assert!(call.answered(DEADLINE), "{} cannot be called: {:?}", pair.number, call.view());
-        phone.incoming(before, DEADLINE).expect("it was answered there");
+        phone.incoming(before, DEADLINE).expect("the phone received the call");
         call.hang_up();
     }
     println!("  all {} registrations survive and can be called", pairs.len());
@@ -343,19 +343,19 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
     let phone = Phone::new(local(79), "1003", &cluster.password("1003"), 440);
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let began = Instant::now();
-    assert_eq!(cluster.stop(), Some(0), "SIGTERM ends the demo with 0");
+    assert_eq!(cluster.stop(), Some(0), "the demo exits with 0 on SIGTERM");
     // This limit is documented, and the demo kills its nodes after 8 s.
     assert!(began.elapsed() <= Duration::from_secs(10), "{:?}", began.elapsed());
     for number in 1..=3 {
         let log = cluster.log(number);
         let ending = log.iter().skip_while(|event| event["fields"]["message"] != "shutting down");
         let ending: Vec<_> = ending.collect();
-        assert!(!ending.is_empty(), "node {number} says that it ends");
+        assert!(!ending.is_empty(), "node {number} logs its shutdown");
         let is_calm = |level: &str| !["WARN", "ERROR"].contains(&level);
         let mut levels = ending.iter().filter_map(|event| event["level"].as_str());
         assert!(levels.all(is_calm), "node {number}: {ending:#?}");
     }
     for api in cluster.apis() {
-        assert!(api.get("/health/live").is_err(), "{} still answers", api.base());
+        assert!(api.get("/health/live").is_err(), "{} still responds", api.base());
     }
 }

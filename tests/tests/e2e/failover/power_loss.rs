@@ -53,26 +53,26 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
                 let mut machines = end.audio().counts().by_machine.into_keys();
                 machines.any(|machine| machine != service(victim).ip())
             };
-            end.wait(DEADLINE, is_heard_elsewhere).unwrap_or_else(|| panic!("it is heard no more: {:?}", end.view()));
+            end.wait(DEADLINE, is_heard_elsewhere).unwrap_or_else(|| panic!("no audio from another node: {:?}", end.view()));
         }
         let gaps = talks.gaps();
         println!(
-            "{who} lost its power: {} ends heard nothing for p50 {:.0}, p99 {:.0} ms",
+            "{who} lost power: audio gap on {} legs p50 {:.0}, p99 {:.0} ms",
             gaps.len(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 0.99)
         );
         assert!(
             cluster.said("a majority of voters report missed heartbeats from a node") > reports,
-            "nobody waited for the end of the leader's lease"
+            "the failure was detected before the leader's lease expired"
         );
         talks.end();
-        let all = u64::try_from(round * CALLS).expect("few");
+        let all = u64::try_from(round * CALLS).expect("fits in u64");
         let ahead = taken_over(&cluster, "talks");
-        assert_eq!(ahead, all, "no talk waited for its actor");
+        assert_eq!(ahead, all, "audio resumed before the call actors started");
         cluster.plug_in(victim);
         cluster.wait_at_home();
-        let records = eventually(DEADLINE, "each call has its record", || {
+        let records = eventually(DEADLINE, "each call has a CDR", || {
             let rows = cluster.any_api().cdrs();
             rows.filter(|rows| rows.len() >= round * CALLS)
         });
@@ -80,7 +80,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
         assert!(records.iter().all(|row| row["disposition"] == "answered"));
     }
     let foreseen = taken_over(&cluster, "foreseen");
-    assert!(foreseen > 0, "ports were opened before the death was agreed");
+    assert!(foreseen > 0, "ports were pre-warmed before the node was declared down");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -94,7 +94,7 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
         let (down, up) = ("declaring a node down", "this node is up");
         let before = [down, up].map(|message| cluster.said(message));
         cluster.reject(victim);
-        eventually(DEADLINE, "it rejoins behind the firewall", || (cluster.said(up) > before[1]).then_some(()));
+        eventually(DEADLINE, "the node rejoins behind the firewall", || (cluster.said(up) > before[1]).then_some(()));
         cluster.wait_at_home();
         cluster.accept(victim);
         talks.end();
@@ -114,11 +114,11 @@ fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
     // An isolated node suspects that all its peers have failed.
     let alone = owner % 3 + 1;
     cluster.isolate(alone);
-    eventually(DEADLINE, "it gets ready for its share of the talks", || {
+    eventually(DEADLINE, "the node pre-warms ports for its share of the calls", || {
         let said = cluster.said("RTP ports pre-warmed for the calls of a suspected failed node");
         (said > 0).then_some(())
     });
-    eventually(DEADLINE, "it closes their ports again", || {
+    eventually(DEADLINE, "the node releases the ports", || {
         let ports = cluster.api(alone).metric("strowger_rtp_ports_in_use", &[]);
         ports.filter(|ports| *ports == 0.0)
     });
@@ -161,9 +161,9 @@ fn busy_machines_that_pause_are_not_declared_dead() {
         }
     });
     let deaths = cluster.said("declaring a node down") - down;
-    println!("{pauses} pauses under 200 calls, with all processors busy: {deaths} false deaths");
+    println!("{pauses} pauses under 200 calls, with all CPUs busy: {deaths} false node-downs");
     assert_eq!(deaths, 0);
-    assert_eq!(cluster.leader(), leader, "nor was there an election");
+    assert_eq!(cluster.leader(), leader, "no election took place");
     talks.gaps();
     talks.end();
 }

@@ -16,7 +16,7 @@ use crate::trunk::carrier_interop::prints;
 fn connect(service: SocketAddr) -> TcpStream {
     let mut stream = TcpStream::connect(service).expect("the connection is accepted");
     stream.set_read_timeout(Some(DEADLINE)).expect("a TCP socket");
-    stream.write_all(b"\r\n\r\n").expect("it is open");
+    stream.write_all(b"\r\n\r\n").expect("the connection is open");
     stream.read_exact(&mut [0; 2]).expect("a pong");
     stream
 }

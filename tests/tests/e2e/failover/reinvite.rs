@@ -44,7 +44,7 @@ pub(crate) fn hears(call: &Call, hz: u32, what: &str) {
 
 fn one_record(api: &Api, number: &str) {
     let own = |row: &Value| row["from"] == number;
-    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has a CDR"), || {
         let rows: Vec<Value> = api.cdrs()?.into_iter().filter(own).collect();
         (!rows.is_empty()).then_some(rows)
     });
@@ -69,27 +69,27 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let (dying, living) = (service(victim), service(survivor));
     let api = cluster.api(survivor);
 
-    println!("two talk, and of two others one holds");
+    println!("one connected call and one held call");
     let (caller, called) = (phone(living, "1007", 440), phone(living, "1008", 620));
     answers(&called);
     let talking = caller.call(dying, "1008");
     assert!(talking.answered(DEADLINE), "{:?}", talking.view());
-    let talked_to = called.incoming(0, DEADLINE).expect("it was answered there");
-    hears(&talking, 620, "the caller hears");
-    hears(&talked_to, 440, "the called hears");
+    let talked_to = called.incoming(0, DEADLINE).expect("the callee received the call");
+    hears(&talking, 620, "audio to the caller");
+    hears(&talked_to, 440, "audio to the callee");
     let (holder, held) = (phone(living, "1005", 440), phone(living, "1006", 620));
     answers(&held);
     let holding = holder.call(dying, "1006");
     assert!(holding.answered(DEADLINE), "{:?}", holding.view());
-    let held_call = held.incoming(0, DEADLINE).expect("it was answered there");
+    let held_call = held.incoming(0, DEADLINE).expect("the callee received the call");
     assert_eq!(holding.hold(), Some(200));
-    hears(&held_call, MUSIC_HZ, "who is held hears music");
+    hears(&held_call, MUSIC_HZ, "music on hold");
 
     println!("an extension rings; one caller is offered to an agent, another waits");
     let (ringing, rung) = (phone(living, "1003", 440), phone(living, "1004", 620));
     let unanswered = ringing.call(dying, "1004");
-    let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
-    unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
+    let first_ring = rung.incoming(0, DEADLINE).expect("the extension rings");
+    unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
     let agent = phone(living, "1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
@@ -99,7 +99,7 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let second = Phone::new(phones(), "5550002", "", 540);
     let waiting = second.call(dying, "4008");
     assert!(waiting.answered(DEADLINE), "{:?}", waiting.view());
-    hears(&waiting, MUSIC_HZ, "who waits hears music");
+    hears(&waiting, MUSIC_HZ, "music in the queue");
     let offer = agent.incoming(0, DEADLINE).expect("the call is offered");
 
     println!("node {victim}, the leader, is killed");
@@ -112,66 +112,66 @@ fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let again = agent.incoming(1, DEADLINE).expect("offered again");
     let rings_ms = killed_at.elapsed().as_millis();
     println!("  the agent's phone rings again {rings_ms} ms after the kill");
-    offer.ended(DEADLINE).expect("the first ringing was cancelled");
+    offer.ended(DEADLINE).expect("the first INVITE is cancelled");
     again.answer();
-    hears(&queued, 700, "caller and agent talk");
-    hears(&again, 500, "agent and caller talk");
-    hears(&waiting, MUSIC_HZ, "who waits hears music still");
+    hears(&queued, 700, "audio from the agent");
+    hears(&again, 500, "audio from the caller");
+    hears(&waiting, MUSIC_HZ, "music in the queue after the failover");
 
     let second_ring = rung.incoming(1, DEADLINE).expect("the extension rings again");
-    first_ring.ended(DEADLINE).expect("the first ringing was cancelled");
+    first_ring.ended(DEADLINE).expect("the first INVITE is cancelled");
     second_ring.answer();
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
-    hears(&unanswered, 620, "the extension is heard");
-    hears(&second_ring, 440, "the caller is heard");
+    hears(&unanswered, 620, "audio from the extension");
+    hears(&second_ring, 440, "audio from the caller");
 
     for (call, hz) in [(&talking, 620), (&talked_to, 440)] {
         call.audio().forget();
-        hears(call, hz, "they talk on");
+        hears(call, hz, "audio after the failover");
         let gap = call.audio().counts().gap_max.as_millis();
-        println!("  who talked heard nothing for {gap} ms");
+        println!("  audio gap of {gap} ms on the connected call");
     }
     held_call.audio().forget();
-    hears(&held_call, MUSIC_HZ, "who is held hears music still");
+    hears(&held_call, MUSIC_HZ, "music on hold after the failover");
     for call in stand.into_iter().chain([&unanswered]) {
         is_told(call, dying);
     }
     assert_eq!(holding.resume(), Some(200));
-    hears(&held_call, 440, "and then the caller again");
-    assert_eq!(talked_to.hold(), Some(200), "the called holds in turn");
-    hears(&talking, MUSIC_HZ, "the caller hears music");
+    hears(&held_call, 440, "audio after resume");
+    assert_eq!(talked_to.hold(), Some(200), "the callee holds too");
+    hears(&talking, MUSIC_HZ, "music on hold for the caller");
     assert_eq!(talked_to.resume(), Some(200));
-    hears(&talking, 620, "and then the called again");
+    hears(&talking, 620, "audio after resume");
 
-    println!("each call is ended by another side, and leaves one record");
+    println!("the calls are hung up from different sides, and each leaves one CDR");
     second_ring.hang_up();
-    unanswered.ended(DEADLINE).expect("the caller is told");
+    unanswered.ended(DEADLINE).expect("the caller receives a BYE");
     holding.hang_up();
-    held_call.ended(DEADLINE).expect("the other side is told");
+    held_call.ended(DEADLINE).expect("the held party receives a BYE");
     talked_to.hang_up();
-    talking.ended(DEADLINE).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller receives a BYE");
     again.hang_up();
-    queued.ended(DEADLINE).expect("the caller is told");
-    let next = agent.incoming(2, DEADLINE).expect("the second caller's turn");
+    queued.ended(DEADLINE).expect("the caller receives a BYE");
+    let next = agent.incoming(2, DEADLINE).expect("the second caller is offered");
     next.answer();
     hears(&waiting, 700, "the second caller is served");
     waiting.hang_up();
-    next.ended(DEADLINE).expect("the agent is told");
+    next.ended(DEADLINE).expect("the agent receives a BYE");
     for number in ["1003", "1005", "1007", "5550001", "5550002"] {
         one_record(&api, number);
     }
-    let figures = api.list("/v1/figures").expect("a node answers");
-    let row = figures.first().expect("the queue has figures");
+    let figures = api.list("/v1/figures").expect("the queue stats");
+    let row = figures.first().expect("the queue has stats");
     let counted = (&row["offered"], &row["answered"], &row["node_lost"], &row["missed"]);
     let wanted = (&2.into(), &2.into(), &0.into(), &0.into());
     assert_eq!(counted, wanted, "{row:#}");
 
-    println!("the node comes back to its own address, and serves there");
+    println!("the node restarts and serves its own address again");
     cluster.run(victim);
     cluster.wait_at_home();
     let later = caller.call(dying, "1008");
     assert!(later.answered(DEADLINE), "{:?}", later.view());
-    hears(&later, 620, "heard by way of the node that came back");
+    hears(&later, 620, "audio via the restarted node");
     later.hang_up();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -189,25 +189,25 @@ fn called_phone_is_heard_after_the_node_of_its_address_died() {
         answers(&called);
         let call = caller.call(service(survivor), user);
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        hears(&call, 620, "the caller hears");
-        let end = called.incoming(0, DEADLINE).expect("it was answered there");
+        hears(&call, 620, "audio to the caller");
+        let end = called.incoming(0, DEADLINE).expect("the callee received the call");
         (called, call, end)
     });
     // Like a phone behind NAT, it ignores requests from another address.
     unreached.set_policy(Policy::Silent);
     cluster.kill(victim);
-    eventually(DEADLINE, "the phone is told another address", || (called.changes_seen() == 1).then_some(()));
+    eventually(DEADLINE, "the phone gets a re-INVITE", || (called.changes_seen() == 1).then_some(()));
     assert_eq!(talked_to.hold(), Some(200));
-    hears(&talking, MUSIC_HZ, "who is held hears music");
+    hears(&talking, MUSIC_HZ, "music on hold");
     assert_eq!(talked_to.resume(), Some(200));
     talked_to.hang_up();
-    talking.ended(DEADLINE).expect("the caller is told");
+    talking.ended(DEADLINE).expect("the caller receives a BYE");
 
-    assert_eq!(unreached.changes_seen(), 0, "its talk is not put at risk");
+    assert_eq!(unreached.changes_seen(), 0, "no re-INVITE puts its call at risk");
     other.audio().forget();
-    hears(&other, 620, "they talk on");
+    hears(&other, 620, "audio after the failover");
     other.hang_up();
-    its_end.ended(DEADLINE).expect("the called is told");
+    its_end.ended(DEADLINE).expect("the callee receives a BYE");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -237,8 +237,8 @@ fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
     assert_eq!(calls_of(&cluster, node), Some(CALLS as u64));
     let (code, _, err) = cluster.command(&["node", "drain", &node.to_string()]);
     assert_eq!(code, 0, "{err}");
-    eventually(DEADLINE, "the node has no calls any more", || (calls_of(&cluster, node)? == 0).then_some(()));
-    eventually(DEADLINE, "every phone has been told another address", || {
+    eventually(DEADLINE, "the node has no calls left", || (calls_of(&cluster, node)? == 0).then_some(()));
+    eventually(DEADLINE, "every phone has a new media address", || {
         let elsewhere = |end: &Call| {
             let audio = end.view().peer_audio;
             audio.is_some_and(|audio| audio.ip() != service(node).ip())
@@ -246,10 +246,10 @@ fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
         talks.ends.iter().all(elsewhere).then_some(())
     });
     std::thread::sleep(Duration::from_secs(1));
-    println!("drained: {CALLS} calls heard nothing for at most {:.0} ms", quantile(&talks.gaps(), 1.0));
+    println!("drained: longest audio gap across {CALLS} calls {:.0} ms", quantile(&talks.gaps(), 1.0));
     cluster.wait_at_home();
     talks.end();
-    let records = eventually(DEADLINE, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has a CDR", || {
         let records = cluster.any_api().cdrs();
         records.filter(|rows| rows.len() >= CALLS)
     });
@@ -285,7 +285,7 @@ fn silence_of_a_hundred_calls_until_their_phones_are_told() {
         std::thread::sleep(WATCH.saturating_sub(killed_at.elapsed()));
         let gaps = talks.gaps();
         println!(
-            "{who} killed: {} ends heard nothing for p50 {:.0}, p90 {:.0}, p99 {:.0}, at most {:.0} ms",
+            "{who} killed: audio gap on {} legs p50 {:.0}, p90 {:.0}, p99 {:.0}, max {:.0} ms",
             gaps.len(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 0.9),
@@ -298,7 +298,7 @@ fn silence_of_a_hundred_calls_until_their_phones_are_told() {
         cluster.run(victim);
         cluster.wait_at_home();
     }
-    let records = cluster.any_api().cdrs().expect("a node answers");
+    let records = cluster.any_api().cdrs().expect("the CDRs");
     let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((records.len(), answered.count()), (2 * calls, 2 * calls));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

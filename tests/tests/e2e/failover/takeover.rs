@@ -33,7 +33,7 @@ fn records_from(api: &Api, number: &str) -> Vec<Value> {
 }
 
 fn one_record(api: &Api, number: &str, disposition: &str) {
-    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has a CDR"), || {
         let rows = records_from(api, number);
         (!rows.is_empty()).then_some(rows)
     });
@@ -55,22 +55,22 @@ fn calls_in_every_state_outlive_their_node() {
     };
     let api = cluster.api(survivor);
 
-    println!("an extension rings, and its caller waits for the answer");
+    println!("one call is ringing an extension");
     let (ringing, rung) = (phone("1003", 440), phone("1004", 620));
     let unanswered = ringing.call(dying, "1004");
-    let first_ring = rung.incoming(0, DEADLINE).expect("it rings");
-    unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
+    let first_ring = rung.incoming(0, DEADLINE).expect("the extension rings");
+    unanswered.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
 
-    println!("a caller holds, another is held");
+    println!("one call is on hold");
     let (holder, held) = (phone("1005", 440), phone("1006", 620));
     held.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
     let holding = holder.call(dying, "1006");
     assert!(holding.answered(DEADLINE), "{:?}", holding.view());
-    let held_call = held.incoming(0, DEADLINE).expect("it was answered there");
+    let held_call = held.incoming(0, DEADLINE).expect("the callee received the call");
     assert_eq!(holding.hold(), Some(200));
-    held_call.wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ)).expect("who is held hears music");
+    held_call.wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ)).expect("music on hold");
 
-    println!("a caller of the queue is being offered to an agent");
+    println!("a queued caller is being offered to an agent");
     let agent = phone("1001", 700);
     let (code, _, err) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{err}");
@@ -87,43 +87,43 @@ fn calls_in_every_state_outlive_their_node() {
 
     let again = agent.incoming(1, DEADLINE).expect("offered again");
     println!("  the agent's phone rings again {} ms after the kill", killed_at.elapsed().as_millis());
-    offer.ended(DEADLINE).expect("the first ringing was cancelled");
+    offer.ended(DEADLINE).expect("the first INVITE is cancelled");
     again.answer();
-    queued.wait(DEADLINE, |_| queued.audio().hears(700)).expect("caller and agent talk");
-    again.wait(DEADLINE, |_| again.audio().hears(500)).expect("agent and caller talk");
+    queued.wait(DEADLINE, |_| queued.audio().hears(700)).expect("audio from the agent");
+    again.wait(DEADLINE, |_| again.audio().hears(500)).expect("audio from the caller");
 
     let second_ring = rung.incoming(1, DEADLINE).expect("the extension rings again");
-    first_ring.ended(DEADLINE).expect("the first ringing was cancelled");
+    first_ring.ended(DEADLINE).expect("the first INVITE is cancelled");
     second_ring.answer();
     assert!(unanswered.answered(DEADLINE), "{:?}", unanswered.view());
-    unanswered.wait(DEADLINE, |_| unanswered.audio().hears(620)).expect("the extension is heard");
-    second_ring.wait(DEADLINE, |_| second_ring.audio().hears(440)).expect("the caller is heard");
+    unanswered.wait(DEADLINE, |_| unanswered.audio().hears(620)).expect("audio from the extension");
+    second_ring.wait(DEADLINE, |_| second_ring.audio().hears(440)).expect("audio from the caller");
 
     held_call.audio().forget();
-    held_call.wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ)).expect("who is held hears music still");
+    held_call.wait(DEADLINE, |_| held_call.audio().hears(MUSIC_HZ)).expect("music on hold after the failover");
     assert_eq!(holding.resume(), Some(200));
-    held_call.wait(DEADLINE, |_| held_call.audio().hears(440)).expect("and then the caller again");
-    println!("  the held party heard nothing for {} ms", held_call.audio().counts().gap_max.as_millis());
+    held_call.wait(DEADLINE, |_| held_call.audio().hears(440)).expect("audio after resume");
+    println!("  the held party had an audio gap of {} ms", held_call.audio().counts().gap_max.as_millis());
 
-    println!("each call is ended by another side, and leaves one record");
+    println!("the calls are hung up from different sides, and each leaves one CDR");
     second_ring.hang_up();
-    unanswered.ended(DEADLINE).expect("the caller is told");
+    unanswered.ended(DEADLINE).expect("the caller receives a BYE");
     holding.hang_up();
-    held_call.ended(DEADLINE).expect("the other side is told");
+    held_call.ended(DEADLINE).expect("the held party receives a BYE");
     again.hang_up();
-    queued.ended(DEADLINE).expect("the caller is told");
+    queued.ended(DEADLINE).expect("the caller receives a BYE");
     for number in ["1003", "1005", "5550001"] {
         one_record(&api, number, "answered");
     }
-    let figures = api.list("/v1/figures").expect("a node answers");
-    let row = figures.first().expect("the queue has figures");
+    let figures = api.list("/v1/figures").expect("the queue stats");
+    let row = figures.first().expect("the queue has stats");
     assert_eq!(
         (&row["offered"], &row["answered"], &row["node_lost"], &row["missed"]),
         (&1.into(), &1.into(), &0.into(), &0.into()),
         "{row:#}"
     );
 
-    println!("the node comes back, and takes its share again");
+    println!("the node restarts, and the addresses are rebalanced");
     cluster.restart(victim);
     eventually(DEADLINE, "every node holds addresses", || {
         let nodes = api.list("/v1/nodes")?;
@@ -181,20 +181,20 @@ fn a_node_is_taken_out_of_service_under_calls_and_comes_back() {
     assert_eq!(calls_of(&cluster), Some(CALLS as u64));
     let (code, _, err) = cluster.command(&["node", "drain", &name]);
     assert_eq!(code, 0, "{err}");
-    eventually(DEADLINE, "the node has no calls any more", || (calls_of(&cluster)? == 0).then_some(()));
+    eventually(DEADLINE, "the node has no calls left", || (calls_of(&cluster)? == 0).then_some(()));
     std::thread::sleep(Duration::from_secs(2));
-    println!("drained: {CALLS} calls heard nothing for at most {:.0} ms", quantile(&talks.gaps(), 1.0));
+    println!("drained: longest audio gap across {CALLS} calls {:.0} ms", quantile(&talks.gaps(), 1.0));
     talks.ends.iter().for_each(|end| end.audio().reset());
     cluster.end(node);
     std::thread::sleep(Duration::from_secs(2));
-    println!("ended: they heard nothing for at most {:.0} ms", quantile(&talks.gaps(), 1.0));
+    println!("stopped: longest audio gap {:.0} ms", quantile(&talks.gaps(), 1.0));
     cluster.restart(node);
     let (code, _, err) = cluster.command(&["node", "undrain", &name]);
     assert_eq!(code, 0, "{err}");
     talks.gaps();
     talks.end();
     let api = cluster.api(node);
-    let records = eventually(DEADLINE, "each call has its record", || api.cdrs().filter(|rows| rows.len() >= CALLS));
+    let records = eventually(DEADLINE, "each call has a CDR", || api.cdrs().filter(|rows| rows.len() >= CALLS));
     assert_eq!(records.len(), CALLS);
     for record in &records {
         assert_eq!(record["disposition"], "answered", "{record:#}");
@@ -224,7 +224,7 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
         .timeout(3 * DEADLINE)
         .start();
     for turn in 1..=2 {
-        eventually(DEADLINE, "callers go on coming", || (callers.counts().created > 100 * turn).then_some(()));
+        eventually(DEADLINE, "calls keep arriving", || (callers.counts().created > 100 * turn).then_some(()));
         let holder = cluster.holder(service).to_string();
         for verb in ["drain", "undrain"] {
             let (code, _, err) = cluster.command(&["node", verb, &holder]);
@@ -241,7 +241,7 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
         (answered.len() == CALLS as usize).then_some(())
     });
     let given_up = callers.given_up();
-    assert!(all.is_some(), "who was not answered: {given_up:#?}");
+    assert!(all.is_some(), "unanswered calls: {given_up:#?}");
 }
 
 /// Freezes a node's process for `pause` while it carries calls, two of which are hung up meanwhile. All others
@@ -251,14 +251,14 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
     /// The most packets that a leg may receive in the first 100 ms. Fifteen are due in that time or were less than 200
     /// ms old when the process resumed; a 4 s pause would leave a backlog of 200.
     const BURST_MAX: u64 = 40;
-    let before = cluster.any_api().cdrs().expect("a node answers").len();
+    let before = cluster.any_api().cdrs().expect("the CDRs").len();
     let mut talks = talk(cluster, node, CALLS);
     cluster.signal(node, Signal::SIGSTOP);
     // Their BYEs go unanswered until this node resumes or its calls fail over. Calls reach the device in any order, so
     // the second one is found by its caller ID.
     let mut called = talks.ends[CALLS..].iter();
     let of_other = called.find(|end| end.view().peer == "1002");
-    let leaving = [&talks.ends[0], of_other.expect("1002 has called")].map(Call::clone);
+    let leaving = [&talks.ends[0], of_other.expect("a call from 1002")].map(Call::clone);
     leaving.iter().for_each(Call::hang_up);
     std::thread::sleep(still);
     let received = |talks: &Talks| -> Vec<u64> {
@@ -272,33 +272,33 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
     let came = received(&talks).into_iter().zip(at_waking);
     let burst = came.map(|(now, then)| now - then).max().unwrap_or(0);
     for end in &leaving {
-        end.ended(DEADLINE).expect("who hung up is let go");
+        end.ended(DEADLINE).expect("the BYE is answered");
     }
-    eventually(DEADLINE, "the other two are told", || {
+    eventually(DEADLINE, "both peers receive a BYE", || {
         let ended = talks.ends.iter().filter(|end| end.view().ended.is_some());
         (ended.count() == 4).then_some(())
     });
     talks.ends.retain(|end| end.view().ended.is_none());
     talks.calls = CALLS - 2;
-    assert_eq!(talks.ends.len(), 2 * talks.calls, "nobody else was ended");
+    assert_eq!(talks.ends.len(), 2 * talks.calls, "no other call was dropped");
     for end in &talks.ends {
-        eventually(DEADLINE, "everybody is heard again", || {
+        eventually(DEADLINE, "every leg receives audio again", || {
             let last = end.audio().counts().last?;
             (last > woken + Duration::from_millis(300)).then_some(())
         });
     }
     println!(
-        "node {node} stood still for {still:?}: calls heard nothing for at most {:.0} ms; \
-         {burst} packets came to one leg within 100 ms",
+        "node {node} was frozen for {still:?}: longest audio gap {:.0} ms; one leg received {burst} \
+         packets within 100 ms",
         quantile(&talks.gaps(), 1.0),
     );
-    assert!(burst <= BURST_MAX, "{burst} packets of what was missed");
+    assert!(burst <= BURST_MAX, "a burst of {burst} stale packets");
     eventually(DEADLINE, "the node is up", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
         nodes.iter().all(|node| node["state"] == "up").then_some(())
     });
     talks.end();
-    let records = eventually(DEADLINE, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has a CDR", || {
         let rows = cluster.any_api().cdrs();
         rows.filter(|rows| rows.len() >= before + CALLS)
     });
@@ -333,7 +333,7 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
     for (victim, who) in [(follower, "a follower"), (leader, "the leader")] {
         let gaps = gaps_of_a_kill(&mut cluster, victim, calls);
         println!(
-            "{who} killed: {} ends heard nothing for p50 {:.0}, p90 {:.0}, p99 {:.0}, at most {:.0} ms",
+            "{who} killed: audio gap on {} legs p50 {:.0}, p90 {:.0}, p99 {:.0}, max {:.0} ms",
             gaps.len(),
             quantile(&gaps, 0.5),
             quantile(&gaps, 0.9),
@@ -350,7 +350,7 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
             nodes.iter().all(|node| node["state"] == "up").then_some(())
         });
     }
-    let records = cluster.any_api().cdrs().expect("a node answers");
+    let records = cluster.any_api().cdrs().expect("the CDRs");
     let answered = records.iter().filter(|row| row["disposition"] == "answered");
     assert_eq!((records.len(), answered.count()), (2 * calls, 2 * calls));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -372,24 +372,24 @@ fn phone_whose_answer_was_lost_is_not_taken_for_busy() {
     let (caller, called) = (phone("1003", 440), phone("1004", 620));
     called.set_policy(Policy::OneLine);
     let call = caller.call(dying, "1004");
-    let ring = called.incoming(0, DEADLINE).expect("it rings");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
+    let ring = called.incoming(0, DEADLINE).expect("the callee rings");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
 
-    println!("its answer reaches node {victim}, which does not live to read it");
+    println!("the 200 reaches node {victim}, which is killed before reading it");
     cluster.signal(victim, Signal::SIGSTOP);
     ring.answer();
     cluster.kill(victim);
     let again = called.incoming(1, DEADLINE);
-    let again = again.unwrap_or_else(|| panic!("it rings again: {:?}", call.view()));
+    let again = again.unwrap_or_else(|| panic!("the callee did not ring again: {:?}", call.view()));
     assert_eq!(again.view().phase, Phase::Ringing, "{:?}", again.view());
-    let first = ring.ended(DEADLINE).expect("the first call is over");
+    let first = ring.ended(DEADLINE).expect("the first call ends");
     assert!(first.ended_by_peer, "{first:?}");
     again.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     for (end, hz) in [(&call, 620), (&again, 440)] {
-        end.wait(DEADLINE, |_| end.audio().hears(hz)).unwrap_or_else(|| panic!("{hz} Hz is heard: {:?}", end.view()));
+        end.wait(DEADLINE, |_| end.audio().hears(hz)).unwrap_or_else(|| panic!("no {hz} Hz tone: {:?}", end.view()));
     }
     call.hang_up();
-    again.ended(DEADLINE).expect("it is told");
+    again.ended(DEADLINE).expect("the callee receives a BYE");
     one_record(&cluster.api(survivor), "1003", "answered");
 }

@@ -44,7 +44,7 @@ impl Talk {
         called.set_changes(changes);
         let call = caller.call(dying, number);
         assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
-        let other = called.incoming(0, DEADLINE).expect("it was answered there");
+        let other = called.incoming(0, DEADLINE).expect("the callee received the call");
         hears(&call, 620, number);
         hears(&other, 440, number);
         Self { number: number.to_owned(), phone: called, ends: [call, other] }
@@ -54,7 +54,7 @@ impl Talk {
 /// Checks that the call to `number` has exactly one CDR, with disposition `answered`.
 pub(crate) fn one_record(cluster: &Apart, number: &str) {
     let own = |row: &Value| row["to"] == number;
-    let rows = eventually(DEADLINE, &format!("{number} has its record"), || {
+    let rows = eventually(DEADLINE, &format!("{number} has a CDR"), || {
         let rows: Vec<Value> = cluster.any_api().cdrs()?.into_iter().filter(own).collect();
         (!rows.is_empty()).then_some(rows)
     });
@@ -80,7 +80,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
     ];
     let talks = kinds.map(|(number, changes)| Talk::begin(&caller, [dying, living], number, changes));
 
-    println!("node {victim} is killed; none of the others can have its address");
+    println!("node {victim} is killed; its address cannot move");
     for end in talks.iter().flat_map(|talk| &talk.ends) {
         end.audio().forget();
     }
@@ -93,27 +93,27 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
             let mut lines = cluster.log(number).into_iter();
             lines.any(|line| line["fields"]["code"] == "SW0303" && line["fields"]["status"] == status)
         });
-        assert!(logged, "SW0303 names {status}");
-        println!("{} refused with {status}: redialled, and the log says so", talk.number);
+        assert!(logged, "SW0303 is logged with status {status}");
+        println!("{} refused with {status}: redialled and logged", talk.number);
     }
-    let told = forgetful.ends[0].ended(DEADLINE).expect("the caller is told");
+    let told = forgetful.ends[0].ended(DEADLINE).expect("the caller receives a BYE");
     assert!(told.ended_by_peer, "{told:?}");
     one_record(&cluster, &forgetful.number);
-    println!("{} knew its call no more: ended", forgetful.number);
+    println!("{} had lost the dialog: call ended", forgetful.number);
 
     for (talk, refusals) in [(changing, 3), (failing, 2)] {
         for (end, hz) in talk.ends.iter().zip([620, 440]) {
             hears(end, hz, &talk.number);
         }
         let seen = talk.phone.changes_seen();
-        assert!(seen > refusals, "{}: {seen} changes", talk.number);
-        println!("{} was told {seen} times and talks on after {} ms", talk.number, killed_at.elapsed().as_millis());
+        assert!(seen > refusals, "{}: {seen} re-INVITEs", talk.number);
+        println!("{} received {seen} re-INVITEs and has audio again after {} ms", talk.number, killed_at.elapsed().as_millis());
     }
     assert_eq!(changing.ends[1].hold(), Some(200), "hold works");
-    assert_eq!(changing.ends[1].resume(), Some(200), "and resume");
+    assert_eq!(changing.ends[1].resume(), Some(200), "resume works");
     for talk in [changing, failing] {
         talk.ends[1].hang_up();
-        talk.ends[0].ended(DEADLINE).expect("the caller is told");
+        talk.ends[0].ended(DEADLINE).expect("the caller receives a BYE");
         one_record(&cluster, &talk.number);
     }
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
@@ -146,7 +146,7 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     called.set_changes(Changes::Slow(SLOW));
     let call = caller.call(service(1), "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(0, DEADLINE).expect("it was answered there");
+    let other = called.incoming(0, DEADLINE).expect("the callee received the call");
     let ends = [(&call, 620), (&other, 440)];
     for (end, hz) in ends {
         hears(end, hz, "before");
@@ -155,15 +155,15 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     let drained = cluster.id(1).to_string();
     let (code, _, err) = cluster.command(&["node", "drain", &drained, "--within-s", "0"]);
     assert!(code == 0 || err.contains("SW0913"), "{err}");
-    let holder = eventually(DEADLINE, "another node has the call, and says so", || {
+    let holder = eventually(DEADLINE, "another node owns the call and sends a re-INVITE", || {
         let calls = cluster.any_api().list("/v1/calls")?;
         let holder = node_number(&calls.first()?["node"])?;
         (holder != cluster.id(1) && called.changes_seen() == 1).then_some(holder)
     });
-    let victim = cluster.machine(holder).expect("one of them");
-    println!("node {victim} is killed while its offer waits for an answer");
+    let victim = cluster.machine(holder).expect("a known node");
+    println!("node {victim} is killed while its offer is unanswered");
     let killed_at = cluster.kill(victim);
-    eventually(DEADLINE, "the next offer comes too early", || {
+    eventually(DEADLINE, "the next offer arrives while the first is pending", || {
         (called.changes_seen() > 1 && killed_at.elapsed() < SLOW).then_some(())
     });
     for (end, _) in ends {
@@ -172,14 +172,14 @@ fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     for (end, hz) in ends {
         hears(end, hz, "after");
     }
-    println!("both hear each other after {} ms and {} offers", killed_at.elapsed().as_millis(), called.changes_seen());
+    println!("two-way audio after {} ms and {} offers", killed_at.elapsed().as_millis(), called.changes_seen());
     called.set_changes(Changes::Taken);
     for (end, _) in ends {
         assert_eq!(end.hold(), Some(200), "hold works");
-        assert_eq!(end.resume(), Some(200), "and resume");
+        assert_eq!(end.resume(), Some(200), "resume works");
     }
     other.hang_up();
-    call.ended(DEADLINE).expect("the caller is told");
+    call.ended(DEADLINE).expect("the caller receives a BYE");
     one_record(&cluster, "1002");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -74,19 +74,19 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     let (caller, called) = (phone("1003", 440), phone("1004", 620));
     let call = caller.call(dying[0], "1004");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(0, DEADLINE).expect("it was answered there");
+    let other = called.incoming(0, DEADLINE).expect("the callee received the call");
     hears(&call, 620, "the caller");
-    hears(&other, 440, "the called phone");
+    hears(&other, 440, "the callee");
 
-    println!("the called phone has no T.38");
+    println!("the callee does not support T.38");
     called.set_changes(Changes::Refused(488, 1));
     assert_eq!(call.offer_fax(), Some(488));
     for (end, hz) in [(&call, 620), (&other, 440)] {
         end.audio().forget();
-        hears(end, hz, "the talk goes on");
+        hears(end, hz, "audio after the rejected offer");
     }
 
-    println!("now it has, and asks for it by itself");
+    println!("the callee now supports T.38, and offers it");
     assert_eq!(other.offer_fax(), Some(200));
     let terms = other.peer_message().body;
     assert!(terms.contains("a=T38FaxUdpEC:t38UDPRedundancy"), "{terms}");
@@ -98,45 +98,45 @@ fn fax_passes_as_both_ends_have_it_or_not_at_all() {
     println!("node {victim} is killed");
     cluster.kill(victim);
     for (from, to) in [(&call, &other), (&other, &call)] {
-        eventually(DEADLINE, "fax passes again", || {
+        eventually(DEADLINE, "T.38 is relayed again", || {
             from.audio().send_fax(vec![vec![0, 0, 9, 9]]);
             (!came(to, 9, 9).is_empty()).then_some(())
         });
     }
     passes([&call, &other], 2);
 
-    println!("the two talk again");
+    println!("the call returns to audio");
     assert_eq!(call.end_fax(), Some(200));
     for (end, hz) in [(&call, 620), (&other, 440)] {
         end.audio().forget();
         hears(end, hz, "after the fax");
     }
 
-    println!("the called phone holds at the moment when it is asked for T.38");
+    println!("the callee's hold collides with a T.38 re-INVITE");
     called.set_changes(Changes::Refused(491, 1));
     let before = called.changes_seen();
     std::thread::scope(|scope| {
         let asks = scope.spawn(|| call.offer_fax());
-        eventually(DEADLINE, "the phone is asked", || (called.changes_seen() > before).then_some(()));
-        assert_eq!(other.hold(), Some(200), "a hold waits for nothing");
-        assert_eq!(asks.join().expect("it asks"), Some(488));
+        eventually(DEADLINE, "the callee gets the re-INVITE", || (called.changes_seen() > before).then_some(()));
+        assert_eq!(other.hold(), Some(200), "the hold is accepted immediately");
+        assert_eq!(asks.join().expect("offer thread does not panic"), Some(488));
     });
     assert_eq!(other.resume(), Some(200));
     hears(&call, 620, "after the hold");
     call.hang_up();
-    other.ended(DEADLINE).expect("it is told");
+    other.ended(DEADLINE).expect("the callee receives a BYE");
 
-    println!("a fax machine that has no T.38 wants G.711");
+    println!("a fax machine without T.38 switches to G.711");
     caller.speak_g722();
     called.speak_g722();
     let call = caller.call(living[0], "1004");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(1, DEADLINE).expect("it was answered there");
+    let other = called.incoming(1, DEADLINE).expect("the callee received the call");
     hears_in(&call, 620, true, "the caller in G.722");
     call.audio().speak_g711();
     assert_eq!(call.resume(), Some(200));
     shows(&cluster, ["PCMU", "PCMU"], false);
     hears_in(&call, 620, false, "the caller in G.711");
-    hears_in(&other, 440, false, "the other one follows");
+    hears_in(&other, 440, false, "the callee in G.711 too");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

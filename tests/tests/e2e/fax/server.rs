@@ -118,7 +118,7 @@ fn faxes_arrive_however_the_gateway_negotiates() {
         scope.spawn(move || {
             gateway.reject(404);
             gateway.send("1001", T38, tiff);
-            assert_eq!(gateway.responses[0].status(), Some(488), "a phone takes no T.38");
+            assert_eq!(gateway.responses[0].status(), Some(488), "a phone does not accept T.38");
         });
         let (code, fax) = send(&cluster, "580305550100", &["--line", "office", "--wait"]);
         assert_eq!((code, outcome(&fax)), (1, json!(["failed", 1, null])), "{fax}");

@@ -132,7 +132,7 @@ impl Scene {
 }
 
 fn hears(call: &Call, hz: u32) {
-    eventually(DEADLINE, &format!("the caller hears {hz} Hz"), || call.audio().hears(hz).then_some(()));
+    eventually(DEADLINE, &format!("the caller receives {hz} Hz"), || call.audio().hears(hz).then_some(()));
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn pipecat_bot_works_over_wss_through_a_proxy() {
             ("STROWGER__PROXY__PASSWORD_FILE", "DIR/bot.secret"),
         ],
     );
-    programs::ip("address add 192.0.2.80/32 dev lo").expect("our namespace");
+    programs::ip("address add 192.0.2.80/32 dev lo").expect("the test's own namespace");
     let folder = scene.cluster.site_folder();
     let script = format!("'{}' '{}'", python.trim(), programs::fixture("fixtures/pipecat-bot.py").display());
     let _bot = Server::start(&folder, &script, "192.0.2.80:443");

@@ -90,7 +90,7 @@ fn write_site(folder: &Path, page: &str) {
         tone::write_wav(&folder.join(file), hz, 1);
     }
     let write = |name: &str, text: &str| {
-        std::fs::write(folder.join(name), text).expect("the folder is writable");
+        std::fs::write(folder.join(name), text).expect("writable directory");
     };
     for file in ["orders.secret", "sql.secret"] {
         write(file, SECRET);
@@ -103,7 +103,7 @@ fn write_site(folder: &Path, page: &str) {
     let flow = lines.collect::<Vec<_>>().join("\n");
     let copy = &manual::blocks(page, "CRM sync", "toml")[0];
     let file = folder.join("basic.toml");
-    let site = std::fs::read_to_string(file).expect("it was copied there");
+    let site = std::fs::read_to_string(file).expect("readable site file");
     write("basic.toml", &format!("{site}\n{flow}\n{copy}{REST_OF_SITE}"));
 }
 
@@ -133,7 +133,7 @@ impl Program {
             ("crm.cnf", &client),
             ("parcels.csv", "number,state\n1,lost\n"),
         ] {
-            std::fs::write(databases.path(name), text).expect("the folder is writable");
+            std::fs::write(databases.path(name), text).expect("writable directory");
         }
         Self { folder, running: None }
     }
@@ -158,7 +158,7 @@ impl Program {
     fn start(&mut self) {
         let mut command = self.command("/etc/strowger/sql.ini");
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        self.running = Some(child.expect("this machine has Python"));
+        self.running = Some(child.expect("Python is installed"));
     }
 }
 
@@ -191,11 +191,11 @@ fn calls((cluster, caller): (&Cluster, &Phone), (number, typed): (&str, &str), s
             let is_loud = tone::loud_stretches(&heard, tone::RATE) > 3;
             is_loud && tone::heard(&heard, tone::RATE, &tones).is_none()
         });
-        assert!(words.is_some(), "nobody says what was found");
+        assert!(words.is_some(), "the lookup result was not announced");
     }
     hears(music_hz);
     let took = typed_at.elapsed().as_millis();
-    println!("{number}, {typed}: the queue {took} ms after the first key");
+    println!("{number}, {typed}: queued {took} ms after the first digit");
     call.hang_up();
 }
 
@@ -222,13 +222,13 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     let mut program = Program::new(&databases, &page);
     let typed = manual::blocks(&page, PROGRAM, "sh").swap_remove(0);
     let tried = typed.lines().find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
-    program.prints(tried.expect("the page tries it"), "\"state\": \"sent\"");
+    program.prints(tried.expect("the manual has an example command"), "\"state\": \"sent\"");
     program.prints("/etc/strowger/sql.ini accounts 4711", "Li Na");
     program.prints("/etc/strowger/sql.ini people", "C2");
     program.prints("/etc/strowger/sql.ini suppliers", "S1");
     program.start();
     for (look_up, key) in [("orders", "471100"), ("accounts", "4711")] {
-        eventually(DEADLINE, &format!("{look_up} answers"), || {
+        eventually(DEADLINE, &format!("lookup {look_up} responds"), || {
             let (code, out, _) = cluster.command(&["look-up", "test", look_up, key]);
             (code == 0).then(|| println!("{out}"))
         });
@@ -245,7 +245,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     calls(both, ("4001", "4711#"), true, ORDERS_HZ);
     let (code, _, err) = cluster.command(&["customer", "copy", "people"]);
     assert_eq!(code, 0, "{err}");
-    eventually(DEADLINE, "the customers are copied", || {
+    eventually(DEADLINE, "the customers are synced", || {
         let customer = cluster.any_api().get("/v1/customers/C1").ok()?;
         (customer.json["name"] == "Li Na").then_some(())
     });
@@ -254,12 +254,12 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     // These keys have not been looked up yet, so no result is cached.
     calls(both, ("4000", "471102#"), false, MUSIC_HZ);
     calls(both, ("4001", "4712#"), false, MUSIC_HZ);
-    eventually(DEADLINE, "operators are told", || {
+    eventually(DEADLINE, "the alarm is raised", || {
         cluster.command(&["flow", "test", "order", "--keys", "471102"]);
         is_told(&cluster)?.then_some(())
     });
     databases.start();
-    eventually(ASKED_AGAIN, "the exchange asks again by itself", || (!is_told(&cluster)?).then_some(()));
+    eventually(ASKED_AGAIN, "the lookup recovers automatically", || (!is_told(&cluster)?).then_some(()));
     calls(both, ("4000", "471103#"), true, PARCELS_HZ);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

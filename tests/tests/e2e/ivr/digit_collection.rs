@@ -50,8 +50,8 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
         tone::write_wav(&folder.join("order.wav"), ORDER_HZ, LASTS_S);
         tone::write_wav(&folder.join("menu.wav"), MENU_HZ, LASTS_S);
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("it was copied there");
-        std::fs::write(&file, text + SITE).expect("the folder is writable");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
+        std::fs::write(&file, text + SITE).expect("writable directory");
     });
     let (code, walked, err) = cluster.command(&["flow", "test", "order", "--keys", "1234,1"]);
     assert_eq!(code, 0, "{err}");
@@ -73,10 +73,10 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     let killed_at = cluster.kill(victim);
     hears(&call, ORDER_HZ);
     let outage = killed_at.elapsed().as_millis();
-    println!("the caller is asked again {outage} ms after the kill");
+    println!("the prompt is replayed {outage} ms after the kill");
     call.audio().dial("34");
     hears(&call, MENU_HZ);
-    eventually(DEADLINE, "the list says where the caller is", || {
+    eventually(DEADLINE, "the call list shows the menu", || {
         let calls = cluster.any_api().list("/v1/calls")?;
         let own = calls.iter().find(|one| one["from"] == "5550001")?;
         (own["menu"] == "menu:main").then_some(())
@@ -85,7 +85,7 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     hears(&call, MUSIC_HZ);
     call.hang_up();
 
-    let record = eventually(DEADLINE, "the record is there", || {
+    let record = eventually(DEADLINE, "the CDR is written", || {
         let rows = cluster.any_api().cdrs()?;
         rows.into_iter().find(|row| row["from"] == "5550001")
     });

@@ -179,14 +179,14 @@ fn exchange() -> (Cluster, Receiver<()>) {
             tone::write_wav(&folder.join(format!("{name}.wav")), *hz, *lasts_s);
         }
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("it was copied there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let queue = "[[queue]]\nname = \"main\"\n";
         let text = text.replace(queue, &format!("{queue}survey = \"how\"\n"));
         let look_up =
             format!("[[look_up]]\nname = \"orders\"\nurl = \"http://{address}/{{key}}\"\nfields = [\"state\"]\n");
-        std::fs::write(&file, text + SITE + &look_up).expect("the folder is writable");
+        std::fs::write(&file, text + SITE + &look_up).expect("writable directory");
     });
-    (cluster, asked.expect("there is a host"))
+    (cluster, asked.expect("the lookup server was started"))
 }
 
 /// The number of messages in a mailbox.
@@ -200,7 +200,7 @@ fn leave_message(cluster: &Cluster, server: SocketAddr) {
     caller.call.audio().dial("#");
     std::thread::sleep(Duration::from_secs(8));
     caller.call.hang_up();
-    eventually(DEADLINE, "there is a message", || (messages(cluster, "1004") == 1).then_some(()));
+    eventually(DEADLINE, "the voicemail is stored", || (messages(cluster, "1004") == 1).then_some(()));
 }
 
 /// An agent who hangs up after a second.
@@ -222,14 +222,14 @@ fn are_asked_again(mut silent: Vec<&Caller>, killed_at: Instant) {
             let is_asked = one.is_asked();
             if is_asked {
                 let outage = killed_at.elapsed().as_millis();
-                println!("{}: asked again {outage} ms after the kill", one.step);
+                println!("{}: prompt replayed {outage} ms after the kill", one.step);
             }
             !is_asked
         });
         std::thread::sleep(Duration::from_millis(10));
     }
     let silent: Vec<&str> = silent.iter().map(|one| one.step).collect();
-    assert!(silent.is_empty(), "they hear nothing: {silent:?}");
+    assert!(silent.is_empty(), "no prompt was replayed at: {silent:?}");
 }
 
 #[test]
@@ -249,17 +249,17 @@ fn callers_at_every_kind_of_step_are_asked_again() {
     menu.hears(MENU_HZ);
     let news = caller((9, "4004"), ("sound", Some(NEWS_HZ)));
     news.hears(NEWS_HZ);
-    let typed = caller((10, "4002"), ("half a number", Some(ASK_HZ)));
+    let typed = caller((10, "4002"), ("digit collection", Some(ASK_HZ)));
     typed.hears(ASK_HZ);
-    let said = caller((11, "4005"), ("words in a flow", None));
+    let said = caller((11, "4005"), ("recording in a flow", None));
     said.hears(ASK_HZ);
-    let message = caller((12, "4006"), ("leaving a message", None));
+    let message = caller((12, "4006"), ("voicemail deposit", None));
     message.call.audio().dial("#");
     let owner = caller((4, "*97"), ("mailbox", None));
     // Let two callers record for a while, and the mailbox owner start playing the message.
     std::thread::sleep(Duration::from_secs(4));
     let looked = caller((13, "4003"), ("look-up", Some(DONE_HZ)));
-    asked.recv_timeout(DEADLINE).expect("the host is asked");
+    asked.recv_timeout(DEADLINE).expect("the lookup request arrives");
     // Enter half of the number, and wait for it to commit.
     typed.call.audio().dial("12");
     std::thread::sleep(Duration::from_millis(1_200));
@@ -272,7 +272,7 @@ fn callers_at_every_kind_of_step_are_asked_again() {
     said.call.audio().dial("#");
     said.hears(AGAIN_HZ);
     message.call.audio().dial("#");
-    eventually(DEADLINE, "the message is there", || (messages(&cluster, "1005") == 1).then_some(()));
+    eventually(DEADLINE, "the voicemail is stored", || (messages(&cluster, "1005") == 1).then_some(()));
     survey.call.audio().dial("5");
     let ended = survey.call.ended(DEADLINE);
     assert!(ended.is_some(), "{:?}", survey.call.view());

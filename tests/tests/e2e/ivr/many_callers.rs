@@ -46,7 +46,7 @@ fn call_all(cluster: &Cluster, phones: &[Phone]) -> Vec<Call> {
 fn press_keys(calls: &[Call]) {
     let mut keys: Vec<(Instant, usize, &str)> = Vec::new();
     for (number, call) in calls.iter().enumerate() {
-        let answered = call.view().answered.expect("checked before");
+        let answered = call.view().answered.expect("the call is answered");
         let due = |seconds: u64| answered + Duration::from_secs(seconds);
         keys.extend(KEYS.map(|(seconds, typed)| (due(seconds), number, typed)));
         keys.push((due(LASTS), number, ""));
@@ -67,8 +67,9 @@ fn judge(streams: &[Stream]) {
     // A stalled prompt resumes as a new talkspurt.
     let interrupted = sum(|stream| stream.parts.saturating_sub(PROMPTS));
     println!(
-        "{CALLERS} callers heard {:.0} to {:.0} s each, and {interrupted} prompts stood still; of {packets} \
-         packets {} are missing, {} have a wrong timestamp, {late} came more than {} ms late",
+        "{CALLERS} callers received {:.0} to {:.0} s of audio each, and {interrupted} prompts stalled; \
+         of {packets} packets {} are missing, {} have a wrong timestamp, {late} arrived more than {} ms \
+         late",
         quantile(&heard, 0.0),
         quantile(&heard, 1.0),
         sum(|stream| stream.missing),
@@ -103,7 +104,7 @@ fn answers(record: &Value) -> Vec<(String, String)> {
 #[ignore = "make test-long PART=load"]
 fn two_hundred_callers_in_menus_hear_no_gap() {
     let cluster = Cluster::sample();
-    eventually(DEADLINE, "the customers are there", || {
+    eventually(DEADLINE, "the demo's customers are loaded", || {
         let customer = cluster.any_api().get("/v1/customers/1234").ok()?;
         (customer.status == 200).then_some(())
     });
@@ -112,7 +113,7 @@ fn two_hundred_callers_in_menus_hear_no_gap() {
     let phone = |user: &str| Phone::new(trusted, user, &cluster.password(user), 440);
     let phones = ["1001", "1002", "1003"].map(phone);
     let calls = call_all(&cluster, &phones);
-    eventually(DEADLINE, "all of them are in menus", || {
+    eventually(DEADLINE, "all callers are in menus", || {
         let shown = cluster.any_api().list("/v1/calls")?;
         let in_menus = shown.iter().filter(|call| call["menu"].is_string());
         (in_menus.count() == CALLERS).then_some(())
@@ -121,7 +122,7 @@ fn two_hundred_callers_in_menus_hear_no_gap() {
     press_keys(&calls);
     let used = cluster.cpu_ms() - before;
     let each = used / begun.elapsed().as_secs_f64() / CALLERS as f64;
-    println!("each caller costs the three nodes {each:.2} ms of processor time in a second");
+    println!("CPU per caller across the three nodes: {each:.2} ms/s");
 
     let streams = calls.iter().map(|call| call.audio().counts().stream);
     let streams: Vec<Stream> = streams.collect();
@@ -130,7 +131,7 @@ fn two_hundred_callers_in_menus_hear_no_gap() {
         call.hang_up();
     }
     judge(&streams);
-    let records = eventually(DEADLINE, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has a CDR", || {
         let records = cluster.any_api().cdrs()?;
         (records.len() >= CALLERS).then_some(records)
     });

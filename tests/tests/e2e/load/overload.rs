@@ -50,11 +50,11 @@ fn login(extension: &str) -> String {
 fn write_users(folder: &Path) {
     let rows = (0..EXTENSIONS).map(|n| format!("{0},p{0}\n", extension(n)));
     let text = format!("extension,password\n{}", rows.collect::<String>());
-    std::fs::write(folder.join("users.csv"), text).expect("a temporary folder");
+    std::fs::write(folder.join("users.csv"), text).expect("writable temp directory");
     let file = folder.join("takeover.toml");
-    let site = std::fs::read_to_string(&file).expect("the site is there");
+    let site = std::fs::read_to_string(&file).expect("readable site file");
     let site = format!("{site}\n[[extension]]\nfile = \"users.csv\"\n");
-    std::fs::write(file, site).expect("a temporary folder");
+    std::fs::write(file, site).expect("writable temp directory");
 }
 
 /// Callers that each call another phone through one service address, and hang up when it answers.
@@ -71,7 +71,7 @@ fn called(server: SocketAddr) -> Running {
     let (phone, half) = (address("127.0.0.1:6090"), EXTENSIONS / 2);
     let rows = (half..EXTENSIONS).map(|n| login(&extension(n)));
     let registering = Sipp::new("register", phone).rows(rows).to(server, "0");
-    let number = u32::try_from(half).expect("small");
+    let number = u32::try_from(half).expect("fits in u32");
     let registered = registering.calls(number, 100).run();
     assert_eq!(registered.successful, u64::from(number), "{registered:?}");
     Sipp::new("stay", phone).calls(1_000_000, 10).together(100_000).timeout(Duration::from_secs(600)).start()
@@ -81,7 +81,7 @@ fn called(server: SocketAddr) -> Running {
 fn goodput(responses: &[Response], within: Duration) -> f64 {
     let last_ms = within.as_secs_f64() * 1_000.0;
     let good = responses.iter().filter(|one| one.at_ms <= last_ms && one.took_ms <= ANSWERED_MS);
-    let good = u32::try_from(good.count()).expect("not so many");
+    let good = u32::try_from(good.count()).expect("fits in u32");
     f64::from(good) / within.as_secs_f64()
 }
 
@@ -96,7 +96,7 @@ fn peak(server: SocketAddr) -> f64 {
     let counts = running.wait();
     let took = began.elapsed();
     let served = counts.response_ms.len();
-    assert_eq!(served, CALLS as usize, "nobody is refused: {counts:?}");
+    assert_eq!(served, CALLS as usize, "no call is rejected: {counts:?}");
     f64::from(CALLS) / took.as_secs_f64()
 }
 
@@ -128,7 +128,7 @@ fn ten_times_the_load_leaves_most_of_the_goodput() {
         return strowger_tests::prerequisite::missing("two CPU cores");
     }
     let cluster = Cluster::start_with("takeover.toml", write_users);
-    assert!(cores.keep_to(1), "it was there a moment ago");
+    assert!(cores.keep_to(1), "core 1 is still available");
     let server = cluster.service(0);
     let _called = called(server);
     let place = address("127.0.0.9:0").ip();
@@ -138,11 +138,11 @@ fn ten_times_the_load_leaves_most_of_the_goodput() {
     let talks = Talks::begin(server, vec![caller], device, 3_001, TALKS);
 
     let peak = peak(server);
-    println!("at the peak {peak:.0} calls a second are answered");
+    println!("peak: {peak:.0} calls/s answered");
 
     talks.ends.iter().for_each(|end| end.audio().reset());
     let rate = (10.0 * peak).round() as u32;
-    let seconds = u32::try_from(LOAD.as_secs()).expect("small");
+    let seconds = u32::try_from(LOAD.as_secs()).expect("fits in u32");
     let began = Instant::now();
     let flood = callers(server, 6_092).calls(rate * seconds, rate).together(1_000_000).start();
     std::thread::sleep(LOAD / 2);
@@ -154,14 +154,14 @@ fn ten_times_the_load_leaves_most_of_the_goodput() {
     let gaps = quantile(&talks.gaps(), 1.0);
     let served = goodput(&responses, LOAD);
     println!(
-        "of {} calls a second, {served:.0} are answered: {:.0} % of the peak, after {:.0} ms (median)",
+        "offered {} calls/s, answered {served:.0}: {:.0} % of the peak, median latency {:.0} ms",
         offered / LOAD.as_secs(),
         100.0 * served / peak,
         quantile(&took_ms(&responses), 0.5)
     );
     println!(
-        "calls under way hear nothing for {gaps:.0} ms at most; hold takes {hold:.0} ms, resume {resume:.0} ms, and \
-         to register again {register:.0} ms"
+        "connected calls: longest audio gap {gaps:.0} ms; hold takes {hold:.0} ms, resume {resume:.0} \
+         ms, re-registration {register:.0} ms"
     );
 
     std::thread::sleep(BACK.saturating_sub(ended.elapsed()));
@@ -169,14 +169,14 @@ fn ten_times_the_load_leaves_most_of_the_goodput() {
     let counts = callers(server, 6_093).calls(usual * 5, usual).run();
     let answered = counts.response_ms.len();
     println!(
-        "{} s later {answered} of {} calls are answered, after {:.0} ms (median)",
+        "{} s later {answered} of {} calls are answered, median latency {:.0} ms",
         BACK.as_secs(),
         usual * 5,
         quantile(&counts.response_ms, 0.5)
     );
     assert_eq!(answered, usual as usize * 5, "{counts:?}");
-    assert!(served >= GOODPUT_MIN * peak, "too few are served");
-    assert!(gaps <= GAP_MAX_MS, "calls under way suffer");
+    assert!(served >= GOODPUT_MIN * peak, "goodput is too low");
+    assert!(gaps <= GAP_MAX_MS, "audio gap on connected calls is too long");
     talks.end();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -27,11 +27,11 @@ fn write_users(folder: &Path) {
     let rows = logins.iter();
     let rows = rows.map(|login| format!("{},{}\n", login.name, login.password));
     let text = format!("extension,password\n{}", rows.collect::<String>());
-    std::fs::write(folder.join("users.csv"), text).expect("a temporary folder");
+    std::fs::write(folder.join("users.csv"), text).expect("writable temp directory");
     let file = folder.join("takeover.toml");
-    let site = std::fs::read_to_string(&file).expect("the site is there");
+    let site = std::fs::read_to_string(&file).expect("readable site file");
     let site = format!("{site}\n[[extension]]\nfile = \"users.csv\"\n");
-    std::fs::write(file, site).expect("a temporary folder");
+    std::fs::write(file, site).expect("writable temp directory");
 }
 
 #[test]
@@ -54,8 +54,8 @@ fn ten_thousand_phones_are_back_in_half_a_minute() {
         let back = Storm::begin(cluster.sip(), &logins, authority);
         let (gaps, took) = (talks.gaps(), &back.took_s);
         println!(
-            "back over {over}: half after {:.1} s, all after {:.1} s; {} were told to come later; those who talk \
-             heard nothing for {:.0} ms at most",
+            "re-registered over {over}: half after {:.1} s, all after {:.1} s; {} were told to retry \
+             later; longest audio gap on connected calls {:.0} ms",
             quantile(took, 0.5),
             quantile(took, 1.0),
             back.refused,
@@ -63,7 +63,7 @@ fn ten_thousand_phones_are_back_in_half_a_minute() {
         );
         assert_eq!(took.len(), PHONES);
         assert!(quantile(took, 1.0) <= BACK_MAX_S, "too slow over {over}");
-        assert!(quantile(&gaps, 1.0) <= GAP_MAX_MS, "calls suffer: {over}");
+        assert!(quantile(&gaps, 1.0) <= GAP_MAX_MS, "audio gap on connected calls is too long over {over}");
     }
     talks.end();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());

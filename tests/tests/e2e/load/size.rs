@@ -46,7 +46,7 @@ const WEEK: Duration = Duration::from_secs(7 * 86_400);
 fn a_thousand_talks_and_fifty_new_calls_a_second() {
     let (calls, rate) = (asked("TALKS", 1_000_u32), asked("RATE", 50_u32));
     let time = Duration::from_secs_f64(asked("MINUTES", 30.0_f64) * 60.0);
-    println!("{calls} calls talk for {time:?}, and {rate} further ones begin each second");
+    println!("{calls} calls stay connected for {time:?}, plus {rate} new calls per second");
     let device = format!("[[extension]]\nrange = \"3001-3100\"\ncontact = \"sip:{{id}}@{DEVICE}\"\n");
     let cluster = start(2 * calls + 300, &device);
     let servers = servers(&cluster);
@@ -73,8 +73,7 @@ fn a_thousand_talks_and_fifty_new_calls_a_second() {
         nodes.report(part);
         callers.report();
         println!(
-            "  sound: {} ends heard, {} packets, {} lost; longest pause of each end p50 {:.0}, p99 {:.0}, \
-             at most {:.0} ms; the phones were up to {} ms late",
+            "  RTP: {} legs with audio, {} packets, {} lost; longest gap per leg p50 {:.0}, p99 {:.0}, max {:.0} ms; the phones lagged by up to {} ms",
             heard.pauses_ms.len(),
             heard.packets,
             heard.lost,
@@ -84,17 +83,17 @@ fn a_thousand_talks_and_fifty_new_calls_a_second() {
             heard.late.as_millis()
         );
         if heard.pauses_ms.len() != 2 * calls as usize {
-            wrong.push(format!("part {part}: not every end was heard"));
+            wrong.push(format!("phase {part}: some legs received no audio"));
         }
         (packets, lost) = (packets + heard.packets, lost + heard.lost);
     }
-    println!("{lost} packets were lost, and {packets} came");
+    println!("{lost} packets lost, {packets} received");
     if lost * 1_000 > packets * LOST_PER_MILLE {
         wrong.push(format!("{lost} packets were lost"));
     }
     let made = callers.finish(&mut wrong);
     let ended = talks.ended();
-    assert_eq!(ended, 0, "ends of talks were hung up on; {wrong:#?}");
+    assert_eq!(ended, 0, "legs of connected calls were dropped; {wrong:#?}");
     talks.end();
     nodes.finish(made + u64::from(calls), &mut wrong);
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -113,8 +112,8 @@ fn a_day_of_500_agents_beside_50_000_phones() {
     let refresh_s = asked("REFRESH_S", 300_u32);
     let talk = Duration::from_secs_f64(OCCUPANCY * f64::from(agents) / f64::from(rate));
     println!(
-        "{agents} agents answer {calls} callers, {rate} a second, and talk for {talk:.1?} each; {phones} phones \
-         register every {refresh_s} s"
+        "{agents} agents answer {calls} calls, {rate} per second, with {talk:.1?} talk time each; \
+         {phones} phones register every {refresh_s} s"
     );
     let cluster = start(phones, &centre(agents));
     let servers = servers(&cluster);
@@ -154,7 +153,7 @@ fn a_day_of_500_agents_beside_50_000_phones() {
         refreshes.report();
         callers.finish(wrong)
     };
-    let mut made = calm("calm calls before the day", &mut refreshes, &mut wrong);
+    let mut made = calm("baseline calls before the day", &mut refreshes, &mut wrong);
     let mut callers = calling("calls", calls, rate);
     nodes.begin();
     for part in 1..=PARTS {
@@ -164,7 +163,7 @@ fn a_day_of_500_agents_beside_50_000_phones() {
         refreshes.report();
     }
     made += callers.finish(&mut wrong);
-    made += calm("calm calls after the day", &mut refreshes, &mut wrong);
+    made += calm("baseline calls after the day", &mut refreshes, &mut wrong);
     refreshes.stop(&mut wrong);
     let api = cluster.api(1);
     let registered = api.metric("strowger_registrations", &[]);
@@ -182,17 +181,17 @@ fn asked<T: std::str::FromStr>(name: &str, usual: T) -> T {
         return usual;
     };
     let number = text.parse().ok();
-    number.unwrap_or_else(|| panic!("{name}={text}: that is no such number"))
+    number.unwrap_or_else(|| panic!("{name}={text} is not a valid number"))
 }
 
 /// Starts three nodes with this many extensions, and `text` appended to the site config.
 fn start(extensions: u32, text: &str) -> Cluster {
     Cluster::start_with("figures.toml", |folder: &Path| {
         let write = |name: &str, text: String| {
-            std::fs::write(folder.join(name), text).expect("a temporary folder");
+            std::fs::write(folder.join(name), text).expect("writable temp directory");
         };
         let site = std::fs::read_to_string(folder.join("figures.toml"));
-        let mut site = site.expect("the site is there");
+        let mut site = site.expect("readable site file");
         for first in (0..extensions).step_by(FILE_ROWS as usize) {
             let logins = (first..extensions.min(first + FILE_ROWS)).map(login);
             let rows = logins.map(|one| format!("{},{}\n", one.name, one.password));

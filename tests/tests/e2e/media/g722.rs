@@ -60,9 +60,9 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
 
     let call = caller.call(dying[0], "1004");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(0, DEADLINE).expect("it was answered there");
+    let other = called.incoming(0, DEADLINE).expect("the callee received the call");
     hears_in(&call, 620, true, "the caller");
-    hears_in(&other, 440, true, "the called phone");
+    hears_in(&other, 440, true, "the callee");
     shows(&cluster, ["G722", "G722"], false);
     assert_eq!(other.hold(), Some(200));
     hears_in(&call, MUSIC_HZ, true, "the caller on hold");
@@ -70,39 +70,39 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
 
     println!("node {victim} is killed");
     cluster.kill(victim);
-    hears_in(&call, 620, true, "the caller after it");
-    hears_in(&other, 440, true, "the called phone after it");
+    hears_in(&call, 620, true, "the caller after the failover");
+    hears_in(&other, 440, true, "the callee after the failover");
     shows(&cluster, ["G722", "G722"], false);
 
     assert_eq!(other.refer("1005"), Some(202));
-    let third = narrow.incoming(0, DEADLINE).expect("it rang there");
-    hears_in(&call, 880, true, "the caller who was passed on");
-    hears_in(&third, 440, false, "the phone with G.711");
+    let third = narrow.incoming(0, DEADLINE).expect("the transfer target rings");
+    hears_in(&call, 880, true, "the transferred caller");
+    hears_in(&third, 440, false, "the G.711 phone");
     shows(&cluster, ["G722", "PCMU"], true);
     let transcoded = cluster.apis().into_iter().filter_map(|api| {
         let packets = api.metric("strowger_rtp_transcoded_total", &[]);
         packets.filter(|packets| *packets > 0.0)
     });
-    assert_eq!(transcoded.count(), 1, "the node of the call counts them");
+    assert_eq!(transcoded.count(), 1, "only the call's owner counts transcoded packets");
     call.hang_up();
-    third.ended(DEADLINE).expect("it is told");
+    third.ended(DEADLINE).expect("the transfer target receives a BYE");
 
     // A direct call between the two needs no transcoding.
     let call = caller.call(living[0], "1005");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    hears_in(&call, 880, false, "the caller of a phone with G.711");
+    hears_in(&call, 880, false, "the caller of a G.711 phone");
     shows(&cluster, ["PCMU", "PCMU"], false);
     call.hang_up();
-    let second = narrow.incoming(1, DEADLINE).expect("it rang there");
-    second.ended(DEADLINE).expect("it is told");
+    let second = narrow.incoming(1, DEADLINE).expect("the callee rings");
+    second.ended(DEADLINE).expect("the callee receives a BYE");
 
     // A phone with G.711 disabled rejects the first offer and accepts the second.
     called.need_g722();
     let call = narrow.call(living[0], "1004");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(1, DEADLINE).expect("it was answered there");
-    hears_in(&call, 620, false, "the caller with G.711");
-    hears_in(&other, 880, true, "the phone without it");
+    let other = called.incoming(1, DEADLINE).expect("the callee received the call");
+    hears_in(&call, 620, false, "the G.711 caller");
+    hears_in(&other, 880, true, "the G.722-only callee");
     shows(&cluster, ["PCMU", "G722"], true);
 }
 
@@ -123,7 +123,7 @@ fn queue_calls_use_the_best_common_codec() {
         hears_in(&call, 620, codec == "G722", "the agent");
         assert_eq!(caller.changes_seen(), reinvites);
         call.hang_up();
-        call.ended(DEADLINE).expect("it ends");
+        call.ended(DEADLINE).expect("the call ends");
     };
     talk("PCMU", 0);
     agent.speak_g722();

@@ -35,7 +35,7 @@ fn packets_in_kernel(cluster: &Apart, node: u8) -> Option<f64> {
 
 /// Waits until one node's kernel has relayed a second's worth of packets. Returns that node.
 fn relaying(cluster: &Apart) -> u8 {
-    eventually(DEADLINE, "a kernel relays the talks", || {
+    eventually(DEADLINE, "a kernel relays the calls", || {
         let relays = |node: &u8| packets_in_kernel(cluster, *node).is_some_and(|all| all > SECOND);
         cluster.running().find(relays)
     })
@@ -56,7 +56,7 @@ fn sound_outlives_all_daemons_for_a_moment_only() {
         cluster.kill_process(node);
     }
     let before: Vec<u64> = talks.ends.iter().map(received).collect();
-    eventually(DEADLINE, "all phones hear nothing", || {
+    eventually(DEADLINE, "audio stops on all phones", || {
         let mut last = talks.ends.iter().map(|end| end.audio().counts().last);
         let is_silent = last.all(|at| at.is_some_and(|at| at.elapsed().as_secs() >= 1));
         is_silent.then_some(())
@@ -88,7 +88,7 @@ fn next_owner_carries_on_behind_the_kernel_of_a_killed_one() {
             assert!(end.wait(DEADLINE, is_new).is_some(), "{:?}", end.view());
         }
         let gaps = talks.gaps();
-        println!("the longest pause was {:.0} ms", quantile(&gaps, 1.0));
+        println!("the longest audio gap was {:.0} ms", quantile(&gaps, 1.0));
         talks.end();
         assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
     }
@@ -101,9 +101,9 @@ fn node_file_keeps_the_sound_out_of_the_kernel() {
     };
     cluster.end(1);
     let file = cluster.file("n1/node.toml");
-    let text = std::fs::read_to_string(&file).expect("each node has one");
+    let text = std::fs::read_to_string(&file).expect("readable node config");
     let text = text.replace("[listen]\n", "[listen]\nrtp_in_kernel = false\n");
-    std::fs::write(file, text).expect("a temporary folder is writable");
+    std::fs::write(file, text).expect("writable temp directory");
     cluster.run(1);
     cluster.wait_at_home();
     let talks = talk(service(1));

@@ -25,7 +25,7 @@ pub(crate) fn all_hear(parties: &[(&Call, u32)]) {
 /// Asserts that this tone is absent from the last few seconds of a party's audio.
 pub(crate) fn never_heard(call: &Call, hz: u32) {
     let share = tone::share(&call.audio().heard(KEPT), tone::RATE, hz);
-    assert!(share < 0.02, "{share} of it was at {hz} Hz");
+    assert!(share < 0.02, "{share} of the energy was at {hz} Hz");
 }
 
 /// Asserts that a party receives every `expected` tone and no `unwanted` one.

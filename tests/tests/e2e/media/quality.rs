@@ -16,7 +16,7 @@ const BROKEN: Duration = Duration::from_secs(6);
 
 /// The latest CDR from this number, once there are `count` of them.
 fn record(cluster: &Cluster, from: &str, count: usize) -> Value {
-    eventually(DEADLINE, "the call has a record", || {
+    eventually(DEADLINE, "the call has a CDR", || {
         let mut records = cluster.any_api().cdrs()?;
         records.retain(|row| row["from"] == from);
         (records.len() == count).then(|| records.pop())?
@@ -35,7 +35,7 @@ fn unheard(cluster: &Cluster, (caller, called): (&Phone, &Phone), before: usize)
     called.set_policy(Policy::Ring);
     let call = caller.call(cluster.service(0), called.user());
     call.audio().set_muted(true);
-    let other = called.incoming(before, DEADLINE).expect("it rings there");
+    let other = called.incoming(before, DEADLINE).expect("the callee rings");
     other.audio().set_muted(true);
     other.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -57,26 +57,26 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     answers(&called);
     let call = caller.call(cluster.service(0), "1002");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let other = called.incoming(0, DEADLINE).expect("it rang there");
-    hears(&call, 620, "the caller hears");
-    hears(&other, 440, "the called hears");
+    let other = called.incoming(0, DEADLINE).expect("the callee rings");
+    hears(&call, 620, "audio to the caller");
+    hears(&other, 440, "audio to the callee");
 
-    println!("the phone that was called sends no more sound");
+    println!("the callee stops sending audio");
     other.audio().set_muted(true);
     let began = Instant::now();
     for api in cluster.apis() {
-        eventually(DEADLINE, "the call is marked", || {
+        eventually(DEADLINE, "the call is flagged", || {
             let calls = api.list("/v1/calls")?;
             (calls.first()?["no_sound_from"] == json!(["1002"])).then_some(())
         });
     }
-    latency::record("every node shows it", began.elapsed(), BROKEN);
+    latency::record("every node flags the call", began.elapsed(), BROKEN);
     let alarm = stands(&cluster, 2, "SW0636");
     let what = alarm["what"].as_str().unwrap_or_default();
     assert!(what.contains("no audio from 1002: 1001 hears nothing"), "{what}");
     other.audio().set_muted(false);
     is_over(&cluster, 2, "SW0636");
-    hears(&call, 620, "the caller hears again");
+    hears(&call, 620, "audio to the caller after unmuting");
     call.hang_up();
     let sounded = record(&cluster, "1001", 1);
     assert_eq!(sounded["no_sound_from"], json!([]), "{sounded:#}");
@@ -85,7 +85,7 @@ fn party_who_is_not_heard_is_told_at_every_node() {
     assert!(line["mos"].as_f64() > Some(3.6), "{line}");
     assert_eq!(sound_from(&sounded, "1001")["silent_ms"], Value::Null);
 
-    println!("calls in which nobody is ever heard");
+    println!("calls that never have audio");
     let others = ["1003", "1004", "1005", "1006"].map(|user| phone(user, 500));
     let call = unheard(&cluster, (&caller, &called), 1);
     let [one, two, three, four] = &others;

@@ -62,7 +62,7 @@ impl Stranger {
             let (length, _) = self.signals.recv_from(&mut bytes).ok()?;
             Message::parse(bytes.get(..length)?).filter(&fits)
         });
-        found.expect("the message comes")
+        found.expect("the message arrives")
     }
 
     fn acknowledge(&self, ok: &Message) {
@@ -116,7 +116,7 @@ fn stranger_without_ack_hears_nothing_and_call_stays_private() {
     let ok = honest.next(|message| message.status() == Some(200));
     assert_eq!(heard(&ear, Duration::from_millis(300)), 0, "before the ACK");
     honest.acknowledge(&ok);
-    assert!(heard(&ear, Duration::from_secs(2)) > 50, "after it");
+    assert!(heard(&ear, Duration::from_secs(2)) > 50, "after the ACK");
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     assert_eq!(silent.register(server, 600), Some(200));
     silent.set_policy(Policy::Ring);
     let call = caller.call(server, "1004");
-    let other = silent.incoming(0, DEADLINE).expect("it rings");
+    let other = silent.incoming(0, DEADLINE).expect("the callee rings");
     other.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     // The phone stays silent from now on, so the call's next owner never receives audio from it.
@@ -140,9 +140,9 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     let stopped = std::time::Instant::now();
     let last = || call.audio().counts().last.unwrap_or(stopped);
     let quiet = || last().elapsed() > Duration::from_millis(300);
-    within_time(DEADLINE, || quiet().then_some(())).expect("the last of its packets arrive");
+    within_time(DEADLINE, || quiet().then_some(())).expect("its last packets have arrived");
     call.audio().reset();
-    let (port, _) = audio_of(&other.peer_message().body).expect("a description");
+    let (port, _) = audio_of(&other.peer_message().body).expect("an SDP audio stream");
     let stranger = socket(76);
     let attack = |when: &str| {
         for sequence in 0..200 {
@@ -151,19 +151,19 @@ fn stranger_cannot_enter_call_of_silent_phone() {
         assert_eq!(heard(&stranger, Duration::from_millis(500)), 0, "{when}");
         other.audio().forget();
         let hears = other.wait(DEADLINE, |_| other.audio().hears(440));
-        assert!(hears.is_some(), "the silent phone hears its caller {when}");
+        assert!(hears.is_some(), "the silent phone receives its caller's audio {when}");
         let spoken = call.audio().counts().received;
-        assert_eq!(spoken, 0, "nobody speaks for it {when}");
+        assert_eq!(spoken, 0, "no injected packet is relayed {when}");
     };
-    attack("at first");
+    attack("before the failover");
     cluster.kill(victim);
     let moved = other.wait(DEADLINE, |_| {
         other.audio().forget();
         within_time(Duration::from_secs(1), || other.audio().hears(440).then_some(())).is_some()
     });
-    assert!(moved.is_some(), "the call goes on");
-    attack("after the death of its node");
+    assert!(moved.is_some(), "the call continues");
+    attack("after the failover");
     other.audio().set_sending(true);
     let heard = call.wait(DEADLINE, |_| call.audio().hears(620));
-    assert!(heard.is_some(), "the phone is heard once it speaks");
+    assert!(heard.is_some(), "the phone's audio is relayed once it sends");
 }

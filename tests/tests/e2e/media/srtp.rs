@@ -14,7 +14,7 @@ use crate::failover::reinvite::{answers, hears};
 fn start() -> Cluster {
     Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
-        let mut site = std::fs::read_to_string(&path).expect("it was copied there");
+        let mut site = std::fs::read_to_string(&path).expect("readable site file");
         for (old, new) in [
             ("range = \"1001-1020\"\n", "range = \"1001-1020\"\nsecure = \"wanted\"\n"),
             ("\"127.0.0.6\"]", "\"127.0.0.6\", \"::1\"]"),
@@ -22,7 +22,7 @@ fn start() -> Cluster {
             assert!(site.contains(old), "{site}");
             site = site.replace(old, new);
         }
-        std::fs::write(&path, site).expect("a temporary folder is writable");
+        std::fs::write(&path, site).expect("writable temp directory");
     })
 }
 
@@ -38,7 +38,7 @@ impl Line {
         let phone = Phone::new(host, user, &cluster.password(user), hz);
         let mut servers = cluster.sip().iter().copied();
         let server = servers.find(|server| server.is_ipv4() == host.is_ipv4());
-        let server = server.expect("the site has addresses of both kinds");
+        let server = server.expect("the site has addresses of both families");
         assert_eq!(phone.register(server, 600), Some(200), "{user}");
         answers(&phone);
         Self { phone, server }
@@ -50,7 +50,7 @@ impl Line {
         let before = other.calls().len();
         let call = own.call(self.server, other.user());
         let answered = other.incoming(before, DEADLINE);
-        let answered = answered.unwrap_or_else(|| panic!("it does not ring: {:?}", call.view()));
+        let answered = answered.unwrap_or_else(|| panic!("the callee does not ring: {:?}", call.view()));
         hears(&call, other.tone_hz(), own.user());
         hears(&answered, own.tone_hz(), other.user());
         [call, answered]
@@ -79,13 +79,13 @@ fn talks_of_unlike_phones_outlive_their_node() {
     assert!(caller.registers(DEADLINE), "{}", caller.log());
 
     caller.dial(&format!("sip:1004@{}", dying.ip()));
-    let other = called.incoming(0, DEADLINE).expect("it rings there");
+    let other = called.incoming(0, DEADLINE).expect("the callee rings");
     let both_hear = |what: &str| {
         let before = caller.tenths_of(620);
         hears(&other, 440, what);
         eventually(DEADLINE, what, || (caller.tenths_of(620) >= before + 5).then_some(()));
     };
-    both_hear("at first");
+    both_hear("before the failover");
     assert!(caller.log().contains("SRTP is Enabled"));
     let calls = cluster.any_api().list("/v1/calls").expect("a list");
     let mut legs = calls[0]["legs"].as_array().into_iter().flatten();
@@ -95,7 +95,7 @@ fn talks_of_unlike_phones_outlive_their_node() {
     let (_, listed, _) = cluster.command(&["call", "list"]);
     assert!(listed.contains("ENCRYPTED"), "{listed}");
 
-    println!("a phone with IPv6 calls one with IPv4");
+    println!("an IPv6 phone calls an IPv4 phone");
     let old = Line::new(&cluster, "127.0.0.96", ("1005", 500));
     let new = Line::new(&cluster, "::1", ("1006", 700));
     let across = new.talk_with(&old);
@@ -106,17 +106,17 @@ fn talks_of_unlike_phones_outlive_their_node() {
     for call in &across {
         call.audio().forget();
     }
-    both_hear("after the death of its node");
-    hears(&across[0], 500, "the phone with IPv6 hears on");
-    hears(&across[1], 700, "the phone with IPv4 hears on");
+    both_hear("after the failover");
+    hears(&across[0], 500, "the IPv6 phone after the failover");
+    hears(&across[1], 700, "the IPv4 phone after the failover");
     caller.hang_up();
-    other.ended(DEADLINE).expect("it is told");
+    other.ended(DEADLINE).expect("the callee receives a BYE");
     across[0].hang_up();
-    across[1].ended(DEADLINE).expect("it is told");
+    across[1].ended(DEADLINE).expect("the callee receives a BYE");
 
-    println!("the phone with IPv4 calls the one with IPv6, at the next node");
+    println!("the IPv4 phone calls the IPv6 phone, through the new holder");
     let [call, back] = old.talk_with(&new);
     call.hang_up();
-    back.ended(DEADLINE).expect("it is told");
+    back.ended(DEADLINE).expect("the callee receives a BYE");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -23,19 +23,19 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
         let keys = [("SERVER", server.as_str()), ("FROM", "pbx@example.com"), ("ALARMS_TO", "ops@example.com")];
         keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value.to_owned())).into()
     });
-    let mailbox = mailbox.expect("the mail server runs");
+    let mailbox = mailbox.expect("mail server started");
     let await_event = |cluster: &Cluster, kind: &str, code: &str| {
         let mut events = eventually(DEADLINE, "the event stream", || cluster.api(1).events("0").ok());
         eventually(DEADLINE, kind, || {
             std::iter::from_fn(|| events.poll().ok()?).find(|event| event["type"] == kind && event["code"] == code)
         })
     };
-    assert_ne!(cluster.command(&["alarm", "ack", NODE_DOWN]).0, 0, "it is not active");
+    assert_ne!(cluster.command(&["alarm", "ack", NODE_DOWN]).0, 0, "the alarm is not active");
     cluster.kill(3);
     await_event(&cluster, "alarm.raised", NODE_DOWN);
     assert_eq!(cluster.command(&["alarm", "acknowledge", NODE_DOWN]).0, 0);
     await_event(&cluster, "alarm.acknowledged", NODE_DOWN);
-    eventually(DEADLINE, "all nodes know", || acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin")));
+    eventually(DEADLINE, "the acknowledgement is replicated", || acknowledged_by(&cluster, 2).filter(|by| *by == json!("admin")));
 
     cluster.kill(2);
     eventually(DEADLINE, "e-mail without quorum", || {
@@ -46,5 +46,5 @@ fn alarms_are_emitted_mailed_and_acknowledged() {
     await_event(&cluster, "alarm.raised", NO_QUORUM);
     await_event(&cluster, "alarm.cleared", NODE_DOWN);
     cluster.kill(3);
-    assert_eq!(eventually(DEADLINE, "it recurs", || acknowledged_by(&cluster, 1)), Value::Null);
+    assert_eq!(eventually(DEADLINE, "the alarm recurs", || acknowledged_by(&cluster, 1)), Value::Null);
 }

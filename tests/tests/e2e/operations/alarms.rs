@@ -16,9 +16,9 @@ fn alarms(cluster: &Cluster, asked: u64, code: &str) -> Option<Vec<Value>> {
 }
 
 pub(crate) fn stands(cluster: &Cluster, asked: u64, code: &str) -> Value {
-    let alarm = eventually(DEADLINE, &format!("{code} is an alarm at node {asked}"), || {
+    let alarm = eventually(DEADLINE, &format!("{code} is raised on node {asked}"), || {
         let mut alarms = alarms(cluster, asked, code)?;
-        assert!(alarms.len() < 2, "one cause, one line: {alarms:?}");
+        assert!(alarms.len() < 2, "duplicate alarms: {alarms:?}");
         alarms.pop()
     });
     println!("{alarm}");
@@ -28,7 +28,7 @@ pub(crate) fn stands(cluster: &Cluster, asked: u64, code: &str) -> Value {
 }
 
 pub(crate) fn is_over(cluster: &Cluster, asked: u64, code: &str) {
-    eventually(DEADLINE, &format!("{code} is over at node {asked}"), || {
+    eventually(DEADLINE, &format!("{code} clears on node {asked}"), || {
         alarms(cluster, asked, code)?.is_empty().then_some(())
     });
 }
@@ -48,17 +48,17 @@ fn doctor_is_content(cluster: &Cluster) -> bool {
 fn dead_carrier_and_full_trunk_raise_alarms() {
     let cluster = Cluster::start_with("trunk.toml", |folder| {
         let path = folder.join("trunk.toml");
-        let site = std::fs::read_to_string(&path).expect("the site is there");
+        let site = std::fs::read_to_string(&path).expect("readable site file");
         let site = site.replace("qualify_s = 0", "qualify_s = 1");
         let site = site.replace("channels = 60", "channels = 1");
-        std::fs::write(path, site).expect("a temporary folder");
+        std::fs::write(path, site).expect("writable site file");
     });
     trunk(&cluster, "down");
     let carrier = "127.0.0.50:5070".parse().expect("an address");
     let carrier = Phone::at(carrier, "carrier", "", 440);
     trunk(&cluster, "up");
     is_over(&cluster, 1, "SW0617");
-    eventually(DEADLINE, "nothing is wrong", || doctor_is_content(&cluster).then_some(()));
+    eventually(DEADLINE, "doctor passes", || doctor_is_content(&cluster).then_some(()));
 
     carrier.set_policy(Policy::Silent);
     trunk(&cluster, "down");
@@ -74,8 +74,8 @@ fn dead_carrier_and_full_trunk_raise_alarms() {
         let mut lines = log.iter().map(Value::to_string);
         lines.any(|line| line.contains("SW0617") && line.contains(words))
     };
-    assert!(told("alarm"), "the log says when a carrier dies");
-    eventually(DEADLINE, "the log says that it is back", || told("alarm cleared").then_some(()));
+    assert!(told("alarm"), "the alarm is logged");
+    eventually(DEADLINE, "the cleared alarm is logged", || told("alarm cleared").then_some(()));
 
     let address = "127.0.0.65".parse().expect("an address");
     let caller = Phone::new(address, "1001", &cluster.password("1001"), 620);
@@ -97,7 +97,7 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "the queue answers with music");
     let alarm = stands(&cluster, 2, "SW0619");
-    assert_eq!(alarm["severity"], "critical", "nobody is signed in");
+    assert_eq!(alarm["severity"], "critical", "no agent is signed in");
     assert!(!doctor_is_content(&cluster));
     assert_eq!(cluster.command(&["queue", "set", "main", "alarm_waiting=1"]).0, 0);
     assert_eq!(stands(&cluster, 2, "SW1223")["what"], "queue main: 1 waiting (threshold 1)");
@@ -114,7 +114,7 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     is_over(&cluster, 2, "SW1223");
 
     let node = (1..=3).find(|node| *node != cluster.leader());
-    let node = node.expect("there are three");
+    let node = node.expect("a follower");
     let name = format!("node_{node}");
     let other = node % 3 + 1;
     assert_eq!(cluster.command(&["node", "drain", &name]).0, 0);
@@ -123,21 +123,21 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     is_over(&cluster, other, "SW0615");
     cluster.kill(node);
     let alarm = stands(&cluster, other, "SW0614");
-    assert_eq!(alarm["severity"], "critical", "no other may fail");
+    assert_eq!(alarm["severity"], "critical", "another failure would lose quorum");
     let api = cluster.api(other);
     let down = || api.metric("strowger_nodes", &[("state", "down")]);
     assert_eq!(down(), Some(1.0));
     assert_eq!(api.metric("strowger_alarms", &[("severity", "critical")]), Some(1.0));
     cluster.restart(node);
     is_over(&cluster, other, "SW0614");
-    eventually(DEADLINE, "nothing is wrong", || doctor_is_content(&cluster).then_some(()));
+    eventually(DEADLINE, "doctor passes", || doctor_is_content(&cluster).then_some(()));
 }
 
 /// Edits and applies `basic.toml`. Returns the command's stdout.
 fn apply_changed(cluster: &Cluster, change: impl FnOnce(String) -> String) -> String {
     let path = cluster.site_folder().join("basic.toml");
-    let site = std::fs::read_to_string(&path).expect("the site is there");
-    std::fs::write(&path, change(site)).expect("a temporary folder");
+    let site = std::fs::read_to_string(&path).expect("readable site file");
+    std::fs::write(&path, change(site)).expect("writable site file");
     let (code, out, err) = cluster.command(&["site", "apply", &path.to_string_lossy()]);
     assert_eq!(code, 0, "{err}");
     out
@@ -191,9 +191,9 @@ fn is_alone(cluster: &Cluster, asked: u64) {
     assert_eq!(api.metric("strowger_nodes", &[("state", "down")]), Some(2.0));
     let critical = api.metric("strowger_alarms", &[("severity", "critical")]);
     assert!(critical.is_some_and(|critical| critical >= 1.0));
-    let shown = api.get("/v1/cluster").expect("it answers").json;
+    let shown = api.get("/v1/cluster").expect("a response").json;
     assert_eq!((&shown["leader"], &shown["nodes_up"]), (&Value::Null, &Value::from(1)), "{shown}");
-    let nodes = api.list("/v1/nodes").expect("it answers");
+    let nodes = api.list("/v1/nodes").expect("a response");
     let down = nodes.iter().filter(|node| node["state"] == "down");
     assert_eq!(down.count(), 2, "{nodes:?}");
     let (code, out, err) = cluster.command(&["doctor"]);
@@ -214,6 +214,6 @@ fn without_a_majority_everything_says_that_no_calls_are_taken() {
     is_alone(&cluster, leader);
     cluster.kill(leader);
     cluster.restart_alone(others[0]);
-    eventually(DEADLINE, "the interface is served", || cluster.api(others[0]).list("/v1/nodes"));
+    eventually(DEADLINE, "the API is up", || cluster.api(others[0]).list("/v1/nodes"));
     is_alone(&cluster, others[0]);
 }

@@ -34,7 +34,7 @@ fn node_survives_the_torture_messages() {
     let (mut answers, mut heard) = (Vec::new(), BTreeSet::new());
     for case in torture::cases() {
         let name = case.name;
-        socket.send_to(&case.bytes, server).expect("loopback takes a datagram");
+        socket.send_to(&case.bytes, server).expect("datagram sent");
         let mut statuses = Vec::new();
         let mut buffer = [0u8; 65_535];
         while let Ok((length, _)) = socket.recv_from(&mut buffer) {
@@ -52,17 +52,17 @@ fn node_survives_the_torture_messages() {
         if case.is_parsable() {
             assert!(!statuses.contains(&400), "{name} is valid but got 400");
         }
-        assert_eq!(watcher.options(server), Some(200), "the node answers after {name}");
+        assert_eq!(watcher.options(server), Some(200), "the node responds after {name}");
         answers.push(format!("{name}: {}", statuses.first().map_or("-".into(), u16::to_string)));
     }
     println!("{}", answers.join(", "));
-    let text = cluster.api(1).get("/metrics").expect("the node answers").text;
+    let text = cluster.api(1).get("/metrics").expect("a response").text;
     let drops: Vec<&str> =
         text.lines().filter(|line| line.contains("drop") && !line.starts_with('#') && !line.ends_with(" 0")).collect();
     assert!(!drops.is_empty(), "drops are counted with their cause");
     println!("{}", drops.join("\n"));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
-    let health = cluster.api(1).get("/health/live").expect("the node answers");
+    let health = cluster.api(1).get("/health/live").expect("a response");
     assert_eq!(health.status, 200);
 }
 
@@ -70,15 +70,15 @@ fn node_survives_the_torture_messages() {
 fn a_site_file_that_cannot_be_applied() {
     let cluster = Cluster::single("basic.toml");
     let folder = cluster.site_folder();
-    let good = std::fs::read_to_string(folder.join("basic.toml")).expect("copied at the start");
+    let good = std::fs::read_to_string(folder.join("basic.toml")).expect("readable site file");
     let apply = |name: &str, text: &str| {
         let path = folder.join(name);
-        std::fs::write(&path, text).expect("a temporary folder");
+        std::fs::write(&path, text).expect("writable directory");
         cluster.command(&["site", "apply", path.to_str().expect("plain ASCII")])
     };
 
     let unknown = format!("{good}\n[[queue]]\nname = \"second\"\ncolour = \"red\"\n");
-    let line = unknown.lines().position(|line| line.starts_with("colour")).expect("there") + 1;
+    let line = unknown.lines().position(|line| line.starts_with("colour")).expect("the unknown key") + 1;
     let seen = apply("unknown-key.toml", &unknown);
     assert_refused("an unknown key in a site file", &seen, 5);
     assert!(seen.2.contains("unknown-key.toml"), "names the file: {}", seen.2);
@@ -86,7 +86,7 @@ fn a_site_file_that_cannot_be_applied() {
     assert!(seen.2.contains("colour"), "names the key: {}", seen.2);
 
     let seen = apply("dangling.toml", &good.replace("queue:main", "queue:nowhere"));
-    assert_refused("a number that leads to no queue", &seen, 5);
+    assert_refused("a number routed to a missing queue", &seen, 5);
 
     std::fs::write(folder.join("hold.wav"), b"RIFF\xff\xff\xff\xffWAVEjunk").expect("a file");
     assert_refused("a corrupt WAV", &apply("corrupt-wav.toml", &good), 5);
@@ -96,11 +96,11 @@ fn a_site_file_that_cannot_be_applied() {
     let (code, _, err) = cluster.command(&["site", "apply", "nowhere.toml"]);
     assert!(code == 3 || code == 5, "a missing site file: {code} {err}");
     let (code, _, _) = cluster.command(&["queue", "show", "nowhere"]);
-    assert_eq!(code, 3, "what is not there is not found");
+    assert_eq!(code, 3, "a missing queue is reported as not found");
     let (code, _, _) = cluster.command(&["conquer"]);
-    assert_eq!(code, 2, "an unknown verb is a usage error");
+    assert_eq!(code, 2, "an unknown subcommand is a usage error");
     let stranger = cluster.api(1).with_token("not the token");
-    assert_eq!(stranger.get("/v1/calls").expect("the node answers").status, 401);
+    assert_eq!(stranger.get("/v1/calls").expect("a response").status, 401);
 }
 
 #[test]
@@ -112,11 +112,11 @@ fn a_node_file_or_token_that_is_wrong() {
         command.arg("run").arg("--config").arg(path);
         run(&mut command)
     };
-    assert_refused("a second daemon on the same data", &run_with(&file), 1);
+    assert_refused("a second daemon on the same data directory", &run_with(&file), 1);
 
-    let text = std::fs::read_to_string(&file).expect("the demo wrote it");
+    let text = std::fs::read_to_string(&file).expect("readable node file");
     let odd = cluster.dir().join("n1/odd.toml");
-    std::fs::write(&odd, text.replacen("[listen]", "[listen]\ncolour = \"red\"", 1)).expect("a temporary folder");
+    std::fs::write(&odd, text.replacen("[listen]", "[listen]\ncolour = \"red\"", 1)).expect("writable directory");
     let seen = run_with(&odd);
     assert_refused("an unknown key in a node file", &seen, 5);
     assert!(seen.2.contains("odd.toml") && seen.2.contains("colour"), "{}", seen.2);
@@ -126,7 +126,7 @@ fn a_node_file_or_token_that_is_wrong() {
 
     let answers =
         within_time(DEADLINE, || cluster.api(1).get("/health/ready").ok().filter(|answer| answer.status == 200));
-    assert!(answers.is_some(), "the first daemon serves on");
+    assert!(answers.is_some(), "the first daemon keeps serving");
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
     let number = 2;
     cluster.end(number);
     let path = cluster.dir().join("n2/node.toml");
-    let text = std::fs::read_to_string(&path).expect("the demo wrote it");
+    let text = std::fs::read_to_string(&path).expect("readable node file");
     let small: String = text
         .lines()
         .map(|line| match line.trim_start().starts_with("rtp") {
@@ -143,7 +143,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
             false => format!("{line}\n"),
         })
         .collect();
-    std::fs::write(&path, small).expect("a temporary folder");
+    std::fs::write(&path, small).expect("writable node file");
     cluster.restart(number);
     let server: SocketAddr = eventually(DEADLINE, "node 2 holds an address again", || {
         cluster.sip().iter().copied().find(|&address| cluster.holder(address) == number)
@@ -169,7 +169,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
         call.hang_up();
         answered.then_some(())
     };
-    eventually(DEADLINE, "the ports come back", serves);
+    eventually(DEADLINE, "the ports are released", serves);
 
     // One extension is limited to a quarter of the ports, even on a trusted network. Here that is one call.
     let trusted = "127.0.0.1".parse().expect("an address");
@@ -178,6 +178,6 @@ fn a_full_port_pool_is_refused_and_recovers() {
     assert!(first.answered(DEADLINE), "{:?}", first.view());
     let second = extension.call(server, "4008").ended(DEADLINE);
     assert_eq!(second.and_then(|view| view.status), Some(403));
-    eventually(DEADLINE, "others have ports", serves);
+    eventually(DEADLINE, "other callers still get ports", serves);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -45,11 +45,11 @@ fn certificate_is_renewed_under_open_connections() {
     let file = machine.path("node.toml");
     let (code, _, err) = machine.run("strowgerd", &["init", "--config", &file]);
     assert_eq!(code, 0, "{err}");
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let clock = Clock::real(folder.path());
     let daemon = machine.start_with(&clock.environment());
-    let first = eventually(DEADLINE, "the node tells when its certificate ends", || end(&machine, None));
-    println!("the certificate ends {first}");
+    let first = eventually(DEADLINE, "the node reports its certificate expiry", || end(&machine, None));
+    println!("the certificate expires at {first}");
     let follow = ["events", "--output", "json"];
     let mut follower = machine.command(&programs::path("strowger"), &follow);
     let mut follower = follower
@@ -58,7 +58,7 @@ fn certificate_is_renewed_under_open_connections() {
         .env("STROWGER_CA_FILE", machine.path("data/ca.pem"))
         .stdout(Stdio::null())
         .spawn()
-        .expect("built");
+        .expect("the CLI starts");
     let open =
         eventually(DEADLINE, "a client is connected", || Some(connections(&machine)).filter(|open| !open.is_empty()));
 
@@ -66,7 +66,7 @@ fn certificate_is_renewed_under_open_connections() {
     let later = clock.moved_to(clock.now().plus(40 * 86_400));
     let second =
         eventually(DEADLINE, "the certificate is renewed", || end(&machine, Some(&later)).filter(|end| *end != first));
-    println!("forty days later it ends {second}");
+    println!("forty days later it expires at {second}");
     assert!(second > first);
     let still = connections(&machine);
     assert!(still.contains(open.trim()), "{open} became {still}");

@@ -66,14 +66,14 @@ fn add_two_hundred_phones(cluster: &Cluster, site: &str) {
     let table = cluster.site_folder().join("phones.csv");
     let rows = phones.collect::<String>();
     let text = format!("\u{feff}mac;extension;model;label\r\n{rows}");
-    std::fs::write(&table, text).expect("a temporary folder");
+    std::fs::write(&table, text).expect("writable directory");
     let table = table.display().to_string();
     for counts in ["200 added, 0 changed, 0", "0 added, 0 changed, 200"] {
         let (code, out, err) = cluster.command(&["phone", "import", &table]);
         assert_eq!(code, 0, "{out}{err}");
         assert!(out.starts_with(counts), "{out}");
     }
-    eventually(DEADLINE, "the phones are known everywhere", || {
+    eventually(DEADLINE, "every node lists the phones", || {
         let mut all = cluster.apis().into_iter();
         let knows = all.all(|api| api.list("/v1/phones").is_some_and(|list| list.len() == 200));
         knows.then_some(())
@@ -109,7 +109,7 @@ fn move_all_machines(cluster: &mut Cluster) {
 #[test]
 fn a_new_site_is_accepted_as_it_stands() {
     let mut cluster = Cluster::start("basic.toml");
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let path = |name: &str| folder.path().join(name).display().to_string();
     answer_questions(&cluster, &path("asked.toml"));
     let file = path("site.toml");
@@ -174,10 +174,10 @@ fn an_old_call_is_found_and_exported() {
     assert_eq!(list(&["--number", "1002", "--from", "10m"]).len(), 3);
     assert!(list(&["--to", "10m"]).is_empty() && list(&["--gave-up"]).is_empty());
 
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let file = folder.path().join("calls.csv").display().to_string();
     let (code, out, err) = cluster.command(&["cdr", "export", &file, "--agent", "nobody"]);
-    assert_eq!(code, 3, "an agent who was never there: {out}{err}");
+    assert_eq!(code, 3, "unknown agent: {out}{err}");
     let (code, out, err) = cluster.command(&["cdr", "export", &file, "--gave-up"]);
     assert_eq!(code, 0, "{out}{err}");
     assert!(out.starts_with("exported 0 calls"), "{out}");

@@ -81,7 +81,7 @@ fn a_wrong_service_address_is_refused_before_it_does_harm() {
         let wrong = SocketAddr::new(address.parse().expect("an address"), 5060);
         let wrong = Site::new(Takeover::Address, [moving(1), wrong]);
         let file = cluster.file("wrong.toml");
-        std::fs::write(&file, wrong.text()).expect("a temporary folder is writable");
+        std::fs::write(&file, wrong.text()).expect("writable directory");
         let file = file.to_str().expect("plain ASCII");
         for dry_run in [true, false] {
             let words = ["site", "apply", file, "--dry-run"];
@@ -117,33 +117,33 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
     eventually(DEADLINE, "the node is up", || are_all_up(&cluster)?.then_some(()));
     println!("{}", alarm(&cluster, other, "SW0120"));
     let began = Instant::now();
-    latency::measure(TOLD, "others serve every address", || {
+    latency::measure(TOLD, "the other nodes hold every address", || {
         let held = (1..=3).all(|at| {
             let holder = holder(&cluster, other, at);
             holder.is_some_and(|holder| holder != victim && cluster.addresses(holder).contains(&moving(at).ip()))
         });
         held.then_some(())
     });
-    println!("others have its addresses after {:?}", began.elapsed());
-    latency::measure(TOLD, "the node itself says why it has none", || {
+    println!("addresses failed over after {:?}", began.elapsed());
+    latency::measure(TOLD, "the readiness check reports the cause", || {
         let ready = cluster.api(victim).get("/health/ready").ok()?;
         assert_eq!(ready.status, 503, "{}", ready.text);
         ready.text.contains("CAP_NET_ADMIN").then_some(())
     });
     let (code, out, err) = cluster.command(&["doctor"]);
-    assert_eq!(code, 0, "a warning, for others can have its addresses: {out}{err}");
+    assert_eq!(code, 0, "only a warning, because its addresses can fail over: {out}{err}");
     assert!(out.contains("CAP_NET_ADMIN"), "{out}");
     let told = cluster.log(victim);
     let told = told.iter().any(|line| line.to_string().contains("CAP_NET_ADMIN"));
-    assert!(told, "its log says so too");
+    assert!(told, "the cause is logged");
     let (one, _two) = (registered(1, "1001"), registered(2, "1002"));
     assert!(calls(&one, 3, "1002").is_ok());
 
-    println!("with the rights it takes its share again");
+    println!("restarting the node with privileges");
     cluster.end(victim);
     cluster.run(victim);
     cluster.wait_at_home();
-    latency::measure(TOLD, "no alarm is left", || alarms(&cluster, other).is_empty().then_some(()));
+    latency::measure(TOLD, "all alarms clear", || alarms(&cluster, other).is_empty().then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -173,7 +173,7 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
     let (code, out, _) = cluster.command(&["doctor"]);
     assert!(code == 1 && out.contains("is not responding to SIP"), "{out}");
     firewall("delete table inet wall");
-    eventually(DEADLINE, "the alarm ends", || raised().is_empty().then_some(()));
+    eventually(DEADLINE, "the alarm clears", || raised().is_empty().then_some(()));
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn machine_without_a_route_to_the_carrier_is_an_alarm() {
     let (code, out, _) = cluster.command(&["doctor"]);
     assert!(code == 1 && out.contains("has no return route"), "{out}");
     route("del");
-    eventually(DEADLINE, "the alarm ends", || (!is_raised()).then_some(()));
+    eventually(DEADLINE, "the alarm clears", || (!is_raised()).then_some(()));
 }
 
 #[test]
@@ -228,24 +228,24 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
 
     disk.fill_but(30);
     println!("{}", alarm(&cluster, other, "SW0122"));
-    assert_eq!(holder(&cluster, other, at), Some(victim), "it is only told");
+    assert_eq!(holder(&cluster, other, at), Some(victim), "low disk space only raises an alarm");
     // The disk fills so fast that the store may fail before the node reports it, in which case the node exits.
-    let told = latency::measure(TOLD, "the others say what is wrong", || {
+    let told = latency::measure(TOLD, "the other nodes report the failure", || {
         disk.fill();
         let alarms = alarms(&cluster, other);
         let codes = ["SW0126", "SW0614"];
         alarms.into_iter().find(|alarm| codes.iter().any(|code| alarm["code"] == *code))
     });
     println!("{}", told["what"]);
-    latency::measure(TOLD, "the others have its addresses", || {
+    latency::measure(TOLD, "the address fails over", || {
         let new = holder(&cluster, other, at)?;
         (new != victim).then_some(())
     });
     talking.audio().forget();
     let goes_on = talking.wait(DEADLINE, |_| talking.audio().hears(440));
-    assert!(goes_on.is_some(), "the call goes on");
+    assert!(goes_on.is_some(), "the call survives");
     talking.hang_up();
-    let again = calls(&caller, at, "1002").expect("new calls are taken by the others");
+    let again = calls(&caller, at, "1002").expect("the other nodes accept new calls");
     again.hang_up();
 
     // If the node exited, restart it as a process supervisor would.
@@ -253,10 +253,10 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
         assert_eq!(code, 4);
         cluster.start_again(victim);
     }
-    println!("somebody makes room");
+    println!("freeing disk space");
     disk.clear();
     cluster.wait_at_home();
-    eventually(DEADLINE, "no alarm is left", || alarms(&cluster, other).is_empty().then_some(()));
+    eventually(DEADLINE, "all alarms clear", || alarms(&cluster, other).is_empty().then_some(()));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
     cluster.end(victim);
 }
@@ -279,7 +279,7 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
     let (caller, _called) = (registered(1, "1001"), registered(2, "1002"));
     let talking = calls(&caller, 1, "1002").expect("answered");
 
-    latency::measure(TOLD, "the exchange says that it takes nothing new", || {
+    latency::measure(TOLD, "an alarm reports that new calls are rejected", || {
         disk.fill();
         let alarms = alarms(&cluster, 1);
         let said = |what: &str| what.contains("new calls") && what.contains("are rejected");
@@ -288,16 +288,16 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
     });
     assert_eq!(calls(&caller, 1, "1002").err(), Some(Some(503)));
     let list = cluster.file("more.csv");
-    std::fs::write(&list, "extension,password\n4001,secret\n").expect("another disk");
+    std::fs::write(&list, "extension,password\n4001,secret\n").expect("the file is on another disk");
     let list = list.to_str().expect("plain ASCII");
     let (code, _, err) = cluster.command(&["extension", "import", list]);
     assert_ne!(code, 0);
     assert!(err.contains("SW0126"), "{err}");
     talking.audio().forget();
     let goes_on = talking.wait(DEADLINE, |_| talking.audio().hears(440));
-    assert!(goes_on.is_some(), "the call goes on");
+    assert!(goes_on.is_some(), "the call survives");
 
-    println!("somebody makes room");
+    println!("freeing disk space");
     disk.clear();
     for number in 1..=3 {
         if let Some(code) = cluster.exit_code(number, Duration::from_secs(1)) {
@@ -305,13 +305,13 @@ fn nodes_on_full_disk_keep_calls_and_recover_with_room() {
             cluster.start_again(number);
         }
     }
-    eventually(DEADLINE, "new calls are taken", || {
+    eventually(DEADLINE, "new calls are accepted", || {
         let call = calls(&caller, 1, "1002").ok()?;
         call.hang_up();
         Some(())
     });
     talking.hang_up();
-    let records = eventually(DEADLINE, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has a CDR", || {
         let records = cluster.any_api().cdrs()?;
         (records.len() >= 2).then_some(records)
     });
@@ -332,11 +332,11 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
     let moved = log.with_extension("old");
     std::fs::rename(&log, &moved).expect("moved");
     cluster.hang_up(2);
-    latency::measure(TOLD, "the log is there again", || {
+    latency::measure(TOLD, "the log is reopened", || {
         let text = std::fs::read_to_string(&log).ok()?;
         text.contains("log file reopened").then_some(())
     });
-    eventually(DEADLINE, "it runs on", || {
+    eventually(DEADLINE, "the node is still ready", || {
         let ready = cluster.api(2).get("/health/ready").ok()?;
         (ready.status == 200).then_some(())
     });
@@ -349,7 +349,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
 
     // The CLI has never run on this host before its node stops.
     let data = cluster.log_file(3).with_file_name("../data");
-    eventually(DEADLINE, "the daemon names the other nodes", || {
+    eventually(DEADLINE, "the daemon writes the node list", || {
         let nodes = std::fs::read_to_string(data.join("admin.token.nodes")).ok()?;
         (nodes.lines().count() == 3).then_some(())
     });
@@ -382,16 +382,16 @@ fn the_next_command_after_init_and_run_works_without_flags() {
     assert!(token.contains("swj1."), "{token}");
     let url = format!("https://{OWN}:8080");
     let (code, _, err) = machine.run("strowger", &["--api", &url, "node", "list"]);
-    assert_eq!(code, 0, "by its own address, with the certificate found: {err}");
+    assert_eq!(code, 0, "the CA certificate is found for the host's own address: {err}");
 
-    println!("an address in another network, and one whose network has no interface");
+    println!("checking invalid service addresses and a downed interface");
     let site = machine.path("site.toml");
     let site_at = |address: &str| {
         let text = format!(
             "[cluster]\nservice_addresses = [\"{address}\"]\n\
              [tenant]\nname = \"one\"\ndomain = \"one.invalid\"\n"
         );
-        std::fs::write(&site, text).expect("a temporary folder is writable");
+        std::fs::write(&site, text).expect("writable directory");
         machine.run("strowger", &["site", "apply", &site])
     };
     for (address, why) in [(OWN, "host address"), ("10.99.0.5", "outside the nodes' subnets")] {
@@ -403,12 +403,12 @@ fn the_next_command_after_init_and_run_works_without_flags() {
     let (code, _, err) = site_at("192.0.2.50");
     assert_eq!(code, 0, "{err}");
     let doctor = || machine.run("strowger", &["doctor"]);
-    latency::measure(TOLD, "all is well", || (doctor().0 == 0).then_some(()));
+    latency::measure(TOLD, "doctor passes", || (doctor().0 == 0).then_some(()));
     machine.ip("link set lan down");
-    latency::measure(TOLD, "the doctor says that its interface is down", || {
+    latency::measure(TOLD, "doctor reports that the interface is down", || {
         let (code, out, _) = doctor();
         (code == 1 && out.contains("interface")).then_some(())
     });
     machine.ip("link set lan up");
-    latency::measure(TOLD, "all is well again", || (doctor().0 == 0).then_some(()));
+    latency::measure(TOLD, "doctor passes again", || (doctor().0 == 0).then_some(()));
 }

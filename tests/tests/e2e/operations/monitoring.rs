@@ -54,11 +54,11 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         return;
     };
     let cluster = Cluster::start("customers.toml");
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let files = programs::repository().join("packaging/dist/monitoring");
     let promtool = |words: &[&str], input: &str| {
         let given = folder.path().join("input");
-        std::fs::write(&given, input).expect("a temporary folder");
+        std::fs::write(&given, input).expect("writable directory");
         let mut command = package.command("usr/bin/promtool");
         let given = File::open(given).expect("just written");
         let (code, out, err) = programs::run(command.args(words).stdin(given));
@@ -67,7 +67,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     };
     let alerts = files.join("alerts.yml").display().to_string();
     promtool(&["check", "rules", &alerts], "");
-    let metrics = cluster.api(1).get("/metrics").expect("it answers").text;
+    let metrics = cluster.api(1).get("/metrics").expect("a response").text;
     promtool(&["check", "metrics"], &metrics);
 
     // Use the documented scrape job. The nodes run on loopback, where they serve plain HTTP.
@@ -79,7 +79,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     let (code, reader, err) = cluster.command(&words);
     assert_eq!(code, 0, "{err}");
     let token = folder.path().join("reader.token");
-    std::fs::write(&token, reader).expect("a temporary folder");
+    std::fs::write(&token, reader).expect("writable directory");
     let job = job
         .replace("192.0.2.11:8080\", \"192.0.2.12:8080\", \"192.0.2.13:8080", &targets)
         .replace("scheme: https", "scheme: http")
@@ -88,10 +88,10 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         .replace("strowger/alerts.yml", &alerts);
     let config = folder.path().join("prometheus.yml");
     let every = "global: { scrape_interval: 1s, evaluation_interval: 1s }\n";
-    std::fs::write(&config, format!("{every}{job}")).expect("a temporary folder");
+    std::fs::write(&config, format!("{every}{job}")).expect("writable directory");
     let config = config.display().to_string();
     promtool(&["check", "config", &config], "");
-    let log = File::create(folder.path().join("log")).expect("a temporary folder");
+    let log = File::create(folder.path().join("log")).expect("writable directory");
     let mut prometheus = package.command("usr/bin/prometheus");
     prometheus
         .arg(format!("--config.file={config}"))
@@ -100,7 +100,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(log);
-    let _prometheus = Ends(prometheus.spawn().expect("it was unpacked"));
+    let _prometheus = Ends(prometheus.spawn().expect("Prometheus starts"));
     eventually(DEADLINE, "Prometheus scrapes three nodes", || {
         (ask("sum(up{job=\"strowger\"})")? == [3.0]).then_some(())
     });
@@ -114,7 +114,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     for n in 0..2 {
         let call = town.call(cluster.service(0), "4008");
         assert!(call.answered(DEADLINE));
-        let taken = agent.incoming(n, DEADLINE).expect("the agent is rung");
+        let taken = agent.incoming(n, DEADLINE).expect("the agent's phone rings");
         assert!(taken.answered(DEADLINE));
         call.hang_up();
         let ready = || {
@@ -123,7 +123,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         };
         eventually(DEADLINE, "the agent is ready again", ready);
     }
-    let text = std::fs::read_to_string(files.join("dashboard.json")).expect("it is there");
+    let text = std::fs::read_to_string(files.join("dashboard.json")).expect("readable dashboard");
     let dashboard: Value = serde_json::from_str(&text).expect("JSON");
     let mut all = Vec::new();
     queries(&dashboard, &mut all);
@@ -136,6 +136,6 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
         });
         println!("{values:?}  {query}");
     }
-    let fires = ask("ALERTS{alertstate=\"firing\"}").expect("it answers");
-    assert!(fires.is_empty(), "nothing is wrong: {fires:?}");
+    let fires = ask("ALERTS{alertstate=\"firing\"}").expect("a response");
+    assert!(fires.is_empty(), "unexpected alerts: {fires:?}");
 }

@@ -16,10 +16,10 @@ fn local(last: u8) -> IpAddr {
 /// Applies the site with these digest algorithms.
 fn offer(cluster: &Cluster, algorithms: &str) {
     let folder = cluster.site_folder();
-    let text = std::fs::read_to_string(folder.join("basic.toml")).expect("copied at the start");
+    let text = std::fs::read_to_string(folder.join("basic.toml")).expect("readable site file");
     let text = text.replace("digest = [\"MD5\"]", &format!("digest = [{algorithms}]"));
     let file = folder.join("digest.toml");
-    std::fs::write(&file, text).expect("a temporary folder");
+    std::fs::write(&file, text).expect("writable directory");
     let file = file.to_str().expect("plain ASCII");
     let (code, _, err) = cluster.command(&["site", "apply", file]);
     assert_eq!(code, 0, "{err}");
@@ -29,7 +29,7 @@ fn offer(cluster: &Cluster, algorithms: &str) {
 fn is_greeted(cluster: &Cluster, phone: &Phone) {
     let call = phone.call(cluster.service(4), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ)).expect("the greeting is heard");
+    call.wait(DEADLINE, |_| call.audio().hears(GREETING_HZ)).expect("the greeting plays");
     call.hang_up();
 }
 
@@ -49,25 +49,25 @@ fn phones_authenticate_with_the_algorithms_of_the_site() {
     });
     baresip.dial(&format!("sip:4008@{}", cluster.service(0).ip()));
     assert!(baresip.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", baresip.events());
-    eventually(DEADLINE, "baresip hears the greeting", || (baresip.tenths_of(GREETING_HZ) >= 5).then_some(()));
+    eventually(DEADLINE, "baresip receives the greeting", || (baresip.tenths_of(GREETING_HZ) >= 5).then_some(()));
     baresip.hang_up();
-    println!("MD5: baresip registered, called 4008 and was greeted");
+    println!("MD5: baresip registered, called 4008 and received the greeting");
 
     let phone = |user: &str| Phone::new(local(82), user, &cluster.password(user), 440);
     let (new, old) = (phone("1005"), phone("1006"));
     old.speak_md5_only();
     let registers = |phone: &Phone| phone.register(cluster.service(2), 120);
     offer(&cluster, "\"SHA-256\", \"MD5\"");
-    eventually(DEADLINE, "the phone answers SHA-256, the first offered", || {
+    eventually(DEADLINE, "the phone registers with SHA-256, offered first", || {
         (registers(&new) == Some(200)).then_some(())
     });
-    assert_eq!(registers(&old), Some(200), "MD5, the second offered");
+    assert_eq!(registers(&old), Some(200), "MD5, offered second");
     is_greeted(&cluster, &new);
     is_greeted(&cluster, &old);
-    println!("SHA-256, MD5: phones that speak either register and call");
+    println!("SHA-256, MD5: phones with either algorithm register and call");
 
     offer(&cluster, "\"SHA-256\"");
-    eventually(DEADLINE, "MD5 is offered no more", || {
+    eventually(DEADLINE, "MD5 is no longer offered", || {
         // The phone gets no challenge that it can answer, and gives up without a final status.
         registers(&old).is_none().then_some(())
     });
@@ -75,7 +75,7 @@ fn phones_authenticate_with_the_algorithms_of_the_site() {
     is_greeted(&cluster, &new);
     let stranger = Phone::new(local(82), "1005", "a wrong secret", 440);
     assert_eq!(registers(&stranger), Some(401));
-    println!("SHA-256: the phone registers, calls 4008 and is greeted; a wrong secret is not");
+    println!("SHA-256: the phone registers and calls 4008; a wrong password is rejected");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
@@ -87,7 +87,7 @@ fn imports_settings_and_removal_of_a_node() {
         writeln!(csv, "{},secret-{n}", 20_000 + n).expect("a string");
     }
     let file = cluster.site_folder().join("users.csv");
-    std::fs::write(&file, csv).expect("a temporary folder");
+    std::fs::write(&file, csv).expect("writable directory");
     let file = file.to_str().expect("plain ASCII").to_owned();
     let begun = Instant::now();
     let (code, out, err) = cluster.command(&["extension", "import", &file]);
@@ -95,13 +95,13 @@ fn imports_settings_and_removal_of_a_node() {
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("10000 added"), "{out}");
     println!("10,000 extensions imported in {took:?}: {}", out.trim());
-    std::fs::write(&file, "extension,password\n20000,a\n4008,b\n").expect("a temporary folder");
+    std::fs::write(&file, "extension,password\n20000,a\n4008,b\n").expect("writable directory");
     let (code, _, err) = cluster.command(&["extension", "import", &file]);
     assert_eq!(code, 5, "{err}");
     assert!(err.contains("SW0209") && err.contains("users.csv:3"), "{err}");
     let rejected = format!("{file}.rejected.csv");
     let text = std::fs::read_to_string(&rejected).expect("a reject file");
-    std::fs::write(&rejected, text.replace("4008,b", "4777,b")).expect("a temporary folder");
+    std::fs::write(&rejected, text.replace("4008,b", "4777,b")).expect("writable directory");
     let (_, out, err) = cluster.command(&["extension", "import", "--dry-run", &rejected]);
     assert!(out.contains("1 added, 1 updated"), "{out}{err}");
 
@@ -115,7 +115,7 @@ fn imports_settings_and_removal_of_a_node() {
     let at_two = eventually(DEADLINE, "node 2 holds an address again", || held(2));
     let phone = Phone::new(local(83), "29999", "secret-9999", 440);
     assert_eq!(phone.register(at_two, 120), Some(200), "after restart and site apply");
-    println!("29999 registers at the restarted node, with another site in force");
+    println!("29999 registers on the restarted node after another site apply");
 
     let watcher = Phone::new(local(84), "watch", "", 440);
     let at_three = eventually(DEADLINE, "node 3 holds an address", || held(3));
@@ -140,7 +140,7 @@ fn imports_settings_and_removal_of_a_node() {
         held.find(|one| cluster.holder(*one) == 3)
     });
     let socket = std::net::UdpSocket::bind("127.0.0.84:0").expect("a free port");
-    eventually(DEADLINE, "the running daemon keeps to the variable", || {
+    eventually(DEADLINE, "the daemon enforces the overridden limit", || {
         // The holder may not have bound the address yet.
         for _ in 0..20 {
             socket.send_to(b"OPTIONS sip:x SIP/2.0\r\n\r\n", at_three).expect("loopback");
@@ -149,7 +149,7 @@ fn imports_settings_and_removal_of_a_node() {
     });
 
     cluster.end(3);
-    eventually(DEADLINE, "node 3 is known to be down", || {
+    eventually(DEADLINE, "node 3 is reported down", || {
         let nodes = cluster.api(1).list("/v1/nodes")?;
         let down = |node: &serde_json::Value| node["id"] == "node_3" && node["state"] == "down";
         nodes.iter().any(down).then_some(())
@@ -159,7 +159,7 @@ fn imports_settings_and_removal_of_a_node() {
     let (code, _, err) = cluster.run_to_its_end(3, &[]);
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0404"), "{err}");
-    println!("the removed node ends by itself: {}", err.trim());
-    assert_eq!(phone.register(at_two, 120), Some(200), "the others go on");
+    println!("the removed node exits: {}", err.trim());
+    assert_eq!(phone.register(at_two, 120), Some(200), "the remaining nodes keep serving");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

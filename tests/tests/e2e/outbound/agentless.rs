@@ -17,7 +17,7 @@ pub(crate) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
 }
 
 pub(crate) fn task_when(cluster: &Cluster, number: &str, fits: impl Fn(&Value) -> bool) -> Value {
-    eventually(DEADLINE, &format!("the task of {number} advances"), || {
+    eventually(DEADLINE, &format!("the task for {number} advances"), || {
         cluster.command_list(&["task", "list", "--number", number]).pop().filter(&fits)
     })
 }
@@ -103,7 +103,7 @@ fn a_leader_failure_calls_nobody_twice() {
     run(&cluster, &["task", "import", "reminder", file.to_str().expect("UTF-8")]);
     gateway.incoming(15, DEADLINE).expect("the campaign dials");
     cluster.kill(cluster.leader());
-    let campaign = eventually(DEADLINE, "the list is worked off", || {
+    let campaign = eventually(DEADLINE, "the list is exhausted", || {
         let campaign = cluster.any_api().get("/v1/campaigns/reminder").ok()?.json;
         (campaign["due"] == 0 && campaign["dialling"] == 0).then_some(campaign)
     });

@@ -59,7 +59,7 @@ fn speech((voice, text): (&str, &str)) -> Vec<i16> {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let status = Command::new("espeak-ng").args(["-v", voice, "-w"]).arg(file.path()).arg(text).status();
     assert!(status.expect("espeak-ng is installed").success());
-    Clip::from_file(&std::fs::read(file.path()).expect("it was written")).expect("a WAV file").pcm().to_vec()
+    Clip::from_file(&std::fs::read(file.path()).expect("readable file")).expect("a WAV file").pcm().to_vec()
 }
 
 /// Simulates a line: delays `audio` by `delay_ms`, attenuates it by `divisor` and adds white noise with peak `noise`.
@@ -107,7 +107,7 @@ fn a_message_starts_after_the_beep_or_a_long_silence() {
 
 fn write_sln(folder: &Path, name: &str, audio: &[i16]) {
     let bytes: Vec<u8> = audio.iter().flat_map(|sample| sample.to_le_bytes()).collect();
-    std::fs::write(folder.join(format!("{name}.sln")), bytes).expect("a temporary folder");
+    std::fs::write(folder.join(format!("{name}.sln")), bytes).expect("writable directory");
 }
 
 fn start_asterisk(package: Unpacked, dialplan: String, pjsip: &str) -> Asterisk {
@@ -125,7 +125,7 @@ fn compared_with_asterisk() {
     let Some(package) = Unpacked::new("asterisk") else {
         return;
     };
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let dialplan = format!(
         "[play]\nexten => _X!,1,Answer(,i)\nsame => n,Playback({}/${{EXTEN}})\n\
          [amd]\nexten => _X!,1,AMD()\nsame => n,Set(GLOBAL(R${{EXTEN}})=${{AMDSTATUS}})\n",

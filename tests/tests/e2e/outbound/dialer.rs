@@ -90,7 +90,7 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let inbound = caller.call(cluster.service(1), "4008");
     abandoned.ended(DEADLINE).expect("the confirmation ends the call");
     served.hang_up();
-    campaign(&cluster, "the agents leave", |campaign| campaign["blended"] == true && campaign["dialling"] == 0);
+    campaign(&cluster, "the agents are blended to inbound", |campaign| campaign["blended"] == true && campaign["dialling"] == 0);
     inbound.hang_up();
     let report = cluster.command_list(&["campaign", "compliance", "offer"]).remove(0);
     assert_eq!([&report["dialled"], &report["abandoned"], &report["messages"]], [11, 1, 1], "{report}");
@@ -139,7 +139,7 @@ fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
     let api = cluster.api(node % 3 + 1);
     import(&cluster, "offer", 0..LEADS);
     let mut is_killed = false;
-    let totals = eventually(3 * DEADLINE, "the list is worked off", || {
+    let totals = eventually(3 * DEADLINE, "the list is exhausted", || {
         let calls = carrier.calls();
         for (n, call) in calls.iter().enumerate() {
             act_as_callee(n, call);

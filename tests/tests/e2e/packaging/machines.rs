@@ -37,7 +37,7 @@ impl Operator {
         for line in lines.lines().filter(|line| !line.is_empty()) {
             let (code, out, err) = machine.run(line);
             self.notes(&format!("{name}# {line}"));
-            assert!(code == 0, "on {name}, `{line}` ended with {code}:\n{out}{err}{}", self.states());
+            assert!(code == 0, "on {name}, `{line}` exited with {code}:\n{out}{err}{}", self.states());
             printed += &out;
         }
         printed
@@ -63,8 +63,8 @@ impl Operator {
             last = out + &err;
             is_well.then_some(())
         });
-        assert!(well.is_some(), "`strowger doctor` does not find all well:\n{last}{}", self.states());
-        self.notes(&format!("`strowger doctor`: all is well with {nodes} machines"));
+        assert!(well.is_some(), "`strowger doctor` failed:\n{last}{}", self.states());
+        self.notes(&format!("`strowger doctor` passes with {nodes} nodes"));
     }
 
     /// The systemd state and status text of each node.
@@ -85,10 +85,10 @@ impl Operator {
             let held = node["service_addresses"].as_array();
             held.is_some_and(|held| held.contains(&wanted))
         };
-        let holder = nodes.iter().find(holds).expect("it is held");
+        let holder = nodes.iter().find(holds).expect("the address has a holder");
         let own = |last: u8| holder["address"] == address(last).to_string().as_str();
         let index = NAMES.iter().position(|(_, last)| own(*last));
-        &self.machines[index.expect("one of ours")]
+        &self.machines[index.expect("a known host")]
     }
 }
 
@@ -99,7 +99,7 @@ fn packages(folder: &Path) -> [PathBuf; 2] {
     let (code, made, err) = programs::run(build);
     assert_eq!(code, 0, "{err}");
     let made: Vec<PathBuf> = made.lines().map(PathBuf::from).collect();
-    made.try_into().expect("it names both")
+    made.try_into().expect("two paths")
 }
 
 /// Starts the cluster's hosts and the carrier's. The last cluster host gets only the tarball.
@@ -112,7 +112,7 @@ fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
     for (machine, file) in machines.iter_mut().zip([package, package, tarball]) {
         machine.wait();
         let name = file.file_name().expect("a file").to_string_lossy();
-        let content = std::fs::read(file).expect("just made");
+        let content = std::fs::read(file).expect("readable package");
         machine.write(&format!("/srv/{name}"), content);
         machine.write("/etc/hosts", &hosts);
         // Answers apt's prompts.
@@ -130,7 +130,7 @@ fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
 fn site_with_carrier(site: &str) -> String {
     let part = "Registering with a carrier";
     let example = blocks(&page("operators/sip-trunks.md"), part, "toml").remove(0);
-    let (tenant, trunk) = example.split_once("[[trunk]]").expect("it has one");
+    let (tenant, trunk) = example.split_once("[[trunk]]").expect("a trunk section");
     let keys = tenant.lines();
     let keys = keys.filter(|line| line.starts_with("country") || line.starts_with("area"));
     let keys: Vec<&str> = keys.collect();
@@ -166,7 +166,7 @@ impl Desk {
             tone_hz,
             answers: true,
         };
-        let place = Behind::bridge(address(last)).expect("the network is there");
+        let place = Behind::bridge(address(last)).expect("the bridge exists");
         let mut phone = place.enter(|| Baresip::start(&account));
         assert!(phone.registers(DEADLINE), "{user} registers: {}", phone.log());
         Self { phone, tone_hz, _place: place }
@@ -179,7 +179,7 @@ impl Desk {
             (here, other.phone.tenths_of(self.tone_hz))
         };
         let before = heard();
-        eventually(DEADLINE, "both ends hear each other", || {
+        eventually(DEADLINE, "two-way audio", || {
             let now = heard();
             (now.0 >= before.0 + 5 && now.1 >= before.1 + 5).then_some(())
         });
@@ -195,12 +195,12 @@ fn unit(machine: &Machine, property: &str) -> String {
 /// Installs a three-node cluster from the packages. Returns the site file and the printed passwords.
 fn install(operator: &Operator) -> (String, String) {
     let [first, others @ ..] = &operator.machines[..] else {
-        panic!("there are machines");
+        panic!("no hosts");
     };
     operator.types(first, &operator.part("Install the first node"));
     let units = "systemd-analyze verify --man=no /usr/lib/systemd/system/strowger*";
     let said = first.run(units);
-    assert_eq!(said, (0, String::new(), String::new()), "sound units");
+    assert_eq!(said, (0, String::new(), String::new()), "valid systemd units");
 
     let heading = "Apply a site file";
     let site = blocks(&operator.install, heading, "toml").remove(0);
@@ -227,14 +227,14 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     second.phone.dial("1001");
     second.talks_with(&first);
     second.phone.hang_up();
-    operator.notes("1002 called 1001: they heard each other");
+    operator.notes("1002 called 1001: two-way audio");
 
     let machine = &operator.machines[0];
     machine.write("/srv/site.toml", site_with_carrier(site));
     machine.write("/srv/telco.secret", CARRIER.1);
     operator.types(machine, "strowger site apply site.toml");
     let mut customer = Desk::new(53, CARRIER.0, ("4930123450", CARRIER.1));
-    eventually(DEADLINE, "the exchange is registered at the carrier", || {
+    eventually(DEADLINE, "the trunk is registered", || {
         let (_, trunks, _) = machine.run("strowger trunk list --output json");
         trunks.contains("\"up\"").then_some(())
     });
@@ -247,7 +247,7 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     operator.notes("1002 called 030 123450: the customer answered");
     let filters = |machine: &Machine| machine.run("tc filter show dev lan ingress").1;
     let mut filters = operator.machines.iter().map(filters);
-    assert!(filters.any(|all| all.contains("strowgerd")), "a kernel relays");
+    assert!(filters.any(|all| all.contains("strowgerd")), "the kernel relay is attached");
     (second, customer)
 }
 
@@ -259,7 +259,7 @@ fn mishaps(operator: &Operator, (mut caller, customer): (Desk, Desk)) {
     operator.types(machine, "systemctl reload strowgerd");
     operator.types(machine, &format!("{kill}=KILL strowgerd"));
     caller.talks_with(&customer);
-    operator.notes("the call goes on");
+    operator.notes("the call survives");
     caller.phone.hang_up();
     operator.sees_all_well(3);
     assert_eq!(unit(machine, "NRestarts"), "1");
@@ -272,14 +272,14 @@ fn mishaps(operator: &Operator, (mut caller, customer): (Desk, Desk)) {
     operator.types(machine, "systemctl daemon-reload");
     operator.types(machine, "systemctl restart strowgerd");
     operator.types(machine, &format!("{kill}=STOP strowgerd"));
-    eventually(DEADLINE, "a daemon that hangs is started again", || (unit(machine, "NRestarts") == "1").then_some(()));
+    eventually(DEADLINE, "the hung daemon is restarted", || (unit(machine, "NRestarts") == "1").then_some(()));
     operator.sees_all_well(3);
 }
 
 /// Exercises a backup, an upgrade and node removal.
 fn years_later(operator: &Operator) {
     let [first, second, ..] = &operator.machines[..] else {
-        panic!("there are machines");
+        panic!("no hosts");
     };
     let backups = page("operators/backup-restore.md");
     let save_key = blocks(&backups, "Save the backup key", "sh").concat();
@@ -290,7 +290,7 @@ fn years_later(operator: &Operator) {
     println!("{}", operator.types(first, daily));
     let before = unit(second, "MainPID");
     operator.types(second, "apt install --reinstall ./strowger_*_amd64.deb");
-    assert_eq!(unit(second, "MainPID"), before, "that restarts nothing");
+    assert_eq!(unit(second, "MainPID"), before, "reinstalling does not restart the daemon");
     let newer = blocks(&page("operators/upgrades.md"), "Rolling upgrade", "sh").concat();
     operator.types(second, &newer);
     assert_ne!(unit(second, "MainPID"), before);
@@ -303,16 +303,16 @@ fn years_later(operator: &Operator) {
 #[test]
 #[ignore = "make test-long PART=load"]
 fn three_bare_machines_become_an_exchange() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let packages = packages(folder.path());
     let Some(lan) = Lan::make() else { return };
     let (machines, _telco) = start(&lan, &packages);
-    println!("Three bare machines run, and a carrier's. The operator follows the pages:");
+    println!("Three bare hosts and a carrier are up. Following the docs:");
     let operator = Operator { machines, install: page("getting-started/installation.md"), began: Instant::now() };
     let (site, passwords) = install(&operator);
     let ends = call(&operator, &site, &passwords);
     let took = operator.began.elapsed();
-    println!("From the package to calls both ways: {} s", took.as_secs());
+    println!("From package to inbound and outbound calls: {} s", took.as_secs());
     assert!(took < READY_MAX);
     mishaps(&operator, ends);
     years_later(&operator);

@@ -55,10 +55,10 @@ fn unpack(folder: &Path) -> [PathBuf; 2] {
     let made = succeeds(&mut build);
     let made: Vec<&str> = made.lines().collect();
     let [package, tarball] = made[..] else {
-        panic!("it names the package and the tarball: {made:?}");
+        panic!("expected a package and a tarball: {made:?}");
     };
     let [root, other] = ["root", "other"].map(|name| folder.join(name));
-    std::fs::create_dir(&other).expect("a temporary folder is writable");
+    std::fs::create_dir(&other).expect("writable directory");
     succeeds(Command::new("tar").arg("-C").arg(&other).args(["-xf", tarball]));
     succeeds(Command::new("dpkg-deb").arg("-x").arg(package).arg(&root));
     let fields = succeeds(Command::new("dpkg-deb").arg("-f").arg(package));
@@ -71,7 +71,7 @@ fn unpack(folder: &Path) -> [PathBuf; 2] {
 /// Runs `systemd-analyze verify` on the units, pointed at the unpacked daemon.
 fn verify_units(root: &Path) {
     let folder = root.with_file_name("units");
-    std::fs::create_dir(&folder).expect("a temporary folder is writable");
+    std::fs::create_dir(&folder).expect("writable directory");
     let daemon = root.join("usr/bin/strowgerd").display().to_string();
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);
@@ -79,7 +79,7 @@ fn verify_units(root: &Path) {
         let text = std::fs::read_to_string(root.join("usr/lib/systemd/system").join(name));
         let text = text.expect("in the package").replace("/usr/bin/strowgerd", &daemon);
         let unit = folder.join(name);
-        std::fs::write(&unit, text).expect("a temporary folder is writable");
+        std::fs::write(&unit, text).expect("writable directory");
         verify.arg(unit);
     }
     match verify.output() {
@@ -87,7 +87,7 @@ fn verify_units(root: &Path) {
             strowger_tests::prerequisite::missing("systemd-analyze");
         }
         output => {
-            let said = output.expect("it runs").stderr;
+            let said = output.expect("systemd-analyze runs").stderr;
             let said = String::from_utf8_lossy(&said).into_owned();
             // Ignore warnings about the host's other units.
             let ours = said.lines().find(|line| line.contains("strowger"));
@@ -105,12 +105,12 @@ fn told(manager: &UnixDatagram, wanted: &str) {
             continue;
         };
         let text = String::from_utf8_lossy(&message[..length]).into_owned();
-        println!("told: {}", text.replace('\n', " "));
+        println!("sd_notify: {}", text.replace('\n', " "));
         if text.starts_with(wanted) {
             return;
         }
     }
-    panic!("the service manager was not told {wanted}");
+    panic!("no {wanted} notification");
 }
 
 /// The arguments of the packaged daily backup, redirected to `dir`.
@@ -119,7 +119,7 @@ fn daily_backup(root: &Path, folder: &Path) -> Vec<String> {
     let unit = std::fs::read_to_string(unit).expect("in the package");
     let mut lines = unit.lines();
     let line = lines.find_map(|line| line.strip_prefix("ExecStart=/usr/bin/strowgerd "));
-    let line = line.expect("the daemon takes it");
+    let line = line.expect("an ExecStart line");
     assert!(line.contains(BACKUPS), "{line}");
     let line = line.replace(BACKUPS, &folder.display().to_string());
     line.split(' ').map(str::to_owned).collect()
@@ -135,10 +135,10 @@ fn demonstrate(root: &Path, folder: &Path) {
         .args(["demo", "--headless", "--dir"])
         .arg(&dir)
         .stdin(Stdio::null())
-        .stdout(std::fs::File::create(&log).expect("a temporary folder is writable"))
+        .stdout(std::fs::File::create(&log).expect("writable directory"))
         .spawn()
-        .expect("it can be started");
-    let ready = eventually(DEADLINE, "the demonstration serves", || {
+        .expect("the demo starts");
+    let ready = eventually(DEADLINE, "the demo is ready", || {
         let said = std::fs::read_to_string(&log).ok()?;
         said.ends_with('\n').then(|| said.lines().find_map(parse_ready))?
     });
@@ -147,20 +147,20 @@ fn demonstrate(root: &Path, folder: &Path) {
         .env("STROWGER_API", ready.api.join(","))
         .env("STROWGER_TOKEN_FILE", dir.join("admin.token"))
         .args(["call", "list"]);
-    let seen = eventually(DEADLINE, "its phones call each other", || {
+    let seen = eventually(DEADLINE, "the demo has live calls", || {
         Some(succeeds(&mut calls)).filter(|list| !list.starts_with("none"))
     });
     let took = began.elapsed();
-    println!("{seen}seen {} s after the start", took.as_secs());
+    println!("{seen}listed {} s after startup", took.as_secs());
     let pid = i32::try_from(demo.id()).expect("a pid fits");
-    kill(Pid::from_raw(pid), Signal::SIGTERM).expect("it runs");
-    let status = demo.wait().expect("our own child");
+    kill(Pid::from_raw(pid), Signal::SIGTERM).expect("the demo is running");
+    let status = demo.wait().expect("exit status");
     assert_eq!(status.code(), Some(0));
 }
 
 #[test]
 fn unpacked_package_founds_and_runs_a_node() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let [root, other] = unpack(folder.path());
     for file in FILES {
         assert!(root.join(file).exists(), "{file}");
@@ -212,9 +212,9 @@ fn unpacked_package_founds_and_runs_a_node() {
     assert!(out.starts_with("initialised ") && err.contains("next: strowgerd run"));
 
     let socket = folder.path().join("notify");
-    let manager = UnixDatagram::bind(&socket).expect("a new name");
+    let manager = UnixDatagram::bind(&socket).expect("socket bound");
     let pause = Some(Duration::from_millis(100));
-    manager.set_read_timeout(pause).expect("our own socket");
+    manager.set_read_timeout(pause).expect("timeout set");
     let mut daemon = program("strowgerd");
     daemon.env("NOTIFY_SOCKET", &socket).env("WATCHDOG_USEC", "3000000");
     let daemon = Daemon::run_by(daemon, &file, 1);
@@ -226,11 +226,11 @@ fn unpacked_package_founds_and_runs_a_node() {
     told(&manager, "WATCHDOG=1");
     println!("{}", succeeds(program("strowger").args(["node", "list"])));
     let backups = folder.path().join("backups");
-    std::fs::create_dir(&backups).expect("a temporary folder is writable");
+    std::fs::create_dir(&backups).expect("writable directory");
     let mut backup = program("strowgerd");
     backup.args(daily_backup(&root, &backups));
     println!("{}", succeeds(backup.arg("--config").arg(&file)));
-    assert_eq!(std::fs::read_dir(&backups).expect("a folder").count(), 1);
+    assert_eq!(std::fs::read_dir(&backups).expect("readable directory").count(), 1);
     assert_eq!(daemon.end(), Some(0));
     told(&manager, "STOPPING=1");
     demonstrate(&other, folder.path());
@@ -253,7 +253,7 @@ fn login_stores_access_after_the_ca_was_compared() {
         let words = ["login", &url, "--token-file", &token, "--fingerprint", fingerprint];
         machine.run("strowger", &words)
     };
-    eventually(DEADLINE, "the node answers", || {
+    eventually(DEADLINE, "login succeeds", || {
         let (code, out, err) = login(right);
         println!("{out}{err}");
         (code == 0).then_some(())

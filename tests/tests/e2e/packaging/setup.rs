@@ -24,10 +24,10 @@ fn pretend(command: &mut Command, folder: &Path, programs: &[(&str, &str)]) {
     use std::os::unix::fs::PermissionsExt;
     for (name, body) in programs {
         let path = folder.join(name);
-        std::fs::write(&path, format!("#!/bin/sh\n{body}\n")).expect("a temporary folder");
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).expect("our own file");
+        std::fs::write(&path, format!("#!/bin/sh\n{body}\n")).expect("writable directory");
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).expect("permissions set");
     }
-    let path = std::env::var("PATH").expect("there is a path");
+    let path = std::env::var("PATH").expect("PATH is set");
     command.env("PATH", format!("{}:{path}", folder.display()));
 }
 
@@ -54,10 +54,10 @@ fn full_cache(folder: &Path) -> String {
 
 #[test]
 fn prepared_machine_is_left_alone() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let cache = full_cache(folder.path());
-    std::fs::create_dir_all(&cache).expect("a temporary folder");
-    std::fs::write(format!("{cache}/librocksdb.a"), "").expect("a temporary folder");
+    std::fs::create_dir_all(&cache).expect("writable directory");
+    std::fs::write(format!("{cache}/librocksdb.a"), "").expect("writable directory");
     let mut command = setup(&["test"]);
     command.env("STROWGER_CACHE", folder.path());
     pretend(&mut command, folder.path(), &[("dpkg-query", "echo 'ii '"), ("apt-get", "echo called >&2; exit 9")]);
@@ -72,10 +72,10 @@ fn prepared_machine_is_left_alone() {
 
 #[test]
 fn a_prepared_jemalloc_is_used_and_an_older_cache_has_none() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let cache = full_cache(folder.path());
-    std::fs::create_dir_all(&cache).expect("a temporary folder");
-    std::fs::write(format!("{cache}/librocksdb.a"), "").expect("a temporary folder");
+    std::fs::create_dir_all(&cache).expect("writable directory");
+    std::fs::write(format!("{cache}/librocksdb.a"), "").expect("writable directory");
     let named = || {
         let mut command = setup(&["run", "printenv", "JEMALLOC_OVERRIDE"]);
         command.env("STROWGER_CACHE", folder.path());
@@ -86,14 +86,14 @@ fn a_prepared_jemalloc_is_used_and_an_older_cache_has_none() {
 
     let library = looked_for(folder.path(), &format!("{cache}/jemalloc-"));
     let (own_folder, _) = library.rsplit_once('/').expect("a path");
-    std::fs::create_dir_all(own_folder).expect("a temporary folder");
-    std::fs::write(&library, "").expect("a temporary folder");
+    std::fs::create_dir_all(own_folder).expect("writable directory");
+    std::fs::write(&library, "").expect("writable directory");
     assert_eq!(named(), (0, format!("{library}\n")));
 }
 
 #[test]
 fn a_user_without_rights_is_told_what_to_run() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let mut command = setup(&["test"]);
     pretend(
         &mut command,
@@ -113,10 +113,10 @@ fn a_user_without_rights_is_told_what_to_run() {
 
 #[test]
 fn missing_packages_are_installed_without_questions() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let cache = full_cache(folder.path());
-    std::fs::create_dir_all(&cache).expect("a temporary folder");
-    std::fs::write(format!("{cache}/librocksdb.a"), "").expect("a temporary folder");
+    std::fs::create_dir_all(&cache).expect("writable directory");
+    std::fs::write(format!("{cache}/librocksdb.a"), "").expect("writable directory");
     let mut command = setup(&["test"]);
     command.env("STROWGER_CACHE", folder.path());
     pretend(
@@ -144,26 +144,26 @@ fn an_unknown_word_is_a_usage_error() {
 
 #[test]
 fn only_debug_builds_link_the_prebuilt_rocksdb() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let library = |mode: &str| {
         let mut command = setup(&[mode, "printenv", "ROCKSDB_LIB_DIR", "ROCKSDB_STATIC"]);
         run(command.env("STROWGER_CACHE", folder.path())).1
     };
     let source = full_cache(folder.path());
-    std::fs::create_dir_all(&source).expect("a temporary folder");
-    std::fs::write(format!("{source}/librocksdb.a"), "").expect("a temporary folder");
+    std::fs::create_dir_all(&source).expect("writable directory");
+    std::fs::write(format!("{source}/librocksdb.a"), "").expect("writable directory");
     assert_eq!(library("dev"), format!("{source}\n1\n"));
 
     let prebuilt = folder.path().join("prebuilt-rocksdb-11.8.1");
-    std::fs::create_dir_all(&prebuilt).expect("a temporary folder");
-    std::fs::write(prebuilt.join("librocksdb.so"), "").expect("a temporary folder");
+    std::fs::create_dir_all(&prebuilt).expect("writable directory");
+    std::fs::write(prebuilt.join("librocksdb.so"), "").expect("writable directory");
     assert_eq!(library("dev"), format!("{}\n", prebuilt.display()));
     assert_eq!(library("run"), format!("{source}\n1\n"));
 }
 
 #[test]
 fn failed_download_falls_back_to_the_source_build() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let mut command = setup(&["debug"]);
     command.env("STROWGER_CACHE", folder.path());
     // Without cargo, the source build stops at its first step.
@@ -181,7 +181,7 @@ const COLD_MAX: Duration = Duration::from_secs(90 * 60);
 #[test]
 #[ignore = "make test-long PART=install"]
 fn a_fresh_clone_builds_demonstrates_and_tests() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let clone = folder.path().join("clone");
     let (code, _, err) = run(Command::new("git").arg("clone").arg("-q").arg(repository()).arg(&clone));
     assert_eq!(code, 0, "{err}");
@@ -213,16 +213,16 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
     let began = Instant::now();
     {
         let _alone = strowger_tests::network::alone();
-        let log = std::fs::File::create(folder.path().join("log")).expect("a temporary folder");
+        let log = std::fs::File::create(folder.path().join("log")).expect("writable directory");
         let mut demo = make(&["demo"])
-            .stderr(log.try_clone().expect("a file handle can be copied"))
+            .stderr(log.try_clone().expect("cloned file handle"))
             .stdout(log)
             .process_group(0)
             .spawn()
             .expect("make is installed");
         let read = || std::fs::read_to_string(folder.path().join("log")).unwrap_or_default();
         let ready = within_time(COLD_MAX, || {
-            let ended = demo.try_wait().expect("our own child").is_some();
+            let ended = demo.try_wait().expect("child status").is_some();
             (ended || read().lines().any(|line| line.starts_with("ready nodes="))).then_some(ended)
         });
         // Signal the whole process group, as Ctrl-C in a terminal would.
@@ -250,10 +250,10 @@ fn the_toolchain_is_pinned_and_versions_are_declared_once() {
     let read = |name: &str| std::fs::read_to_string(repository().join(name)).unwrap_or_else(|e| panic!("{name}: {e}"));
     assert!(read("rust-toolchain.toml").contains("channel = \""));
     assert!(repository().join("Cargo.lock").is_file(), "the lock file is committed");
-    let root: toml::Table = read("Cargo.toml").parse().expect("cargo reads it too");
+    let root: toml::Table = read("Cargo.toml").parse().expect("valid TOML");
     let members = root["workspace"]["members"].as_array().expect("a list");
     for member in members.iter().filter_map(toml::Value::as_str) {
-        let manifest: toml::Table = read(&format!("{member}/Cargo.toml")).parse().expect("cargo reads it too");
+        let manifest: toml::Table = read(&format!("{member}/Cargo.toml")).parse().expect("valid TOML");
         assert_eq!(manifest["lints"]["workspace"].as_bool(), Some(true), "{member}");
         for kind in ["dependencies", "dev-dependencies", "build-dependencies"] {
             let Some(table) = manifest.get(kind).and_then(toml::Value::as_table) else {
@@ -261,7 +261,7 @@ fn the_toolchain_is_pinned_and_versions_are_declared_once() {
             };
             for (name, value) in table {
                 let inherited = value.get("workspace").and_then(toml::Value::as_bool);
-                assert_eq!(inherited, Some(true), "{member}: {name} has a version of its own");
+                assert_eq!(inherited, Some(true), "{member}: {name} does not inherit the workspace version");
             }
         }
     }

@@ -33,7 +33,7 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     let server = cluster.service(0);
     let mut lamp = lamp(&cluster, "1005", server);
 
-    println!("only phones that prove themselves, and only events that are there");
+    println!("SUBSCRIBE requires authentication and a supported event package");
     let mut stranger = Lamp::new(local(82), Login::new("1005", "guess"), server);
     let refused = stranger.subscribe("1004", "dialog", 600);
     assert_eq!(refused.status(), Some(401));
@@ -46,33 +46,33 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     assert_eq!(brief.status(), Some(423));
     assert_eq!(brief.header("Min-Expires"), Some("30"));
 
-    println!("free, rings, talks, free");
+    println!("idle, ringing, busy, idle");
     let (caller, called) = (phone(&cluster, "1003", server), phone(&cluster, "1004", server));
     let granted = lamp.subscribe("1004", "dialog", 600);
     assert_eq!(granted.status(), Some(200), "{granted:?}");
     assert_eq!(granted.header("Expires"), Some("600"));
-    let first = lamp.shows(Light::Free, DEADLINE).expect("it is told at once");
+    let first = lamp.shows(Light::Free, DEADLINE).expect("initial NOTIFY");
     let state = first.message.header("Subscription-State");
     assert!(state.is_some_and(|state| state.starts_with("active;expires=")));
     let begun = Instant::now();
     let call = caller.call(server, "1004");
-    let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
-    println!("  it blinks {} ms after the call", (rings.at - begun).as_millis());
+    let rings = lamp.shows(Light::Rings, DEADLINE).expect("BLF shows ringing");
+    println!("  BLF shows ringing {} ms after the INVITE", (rings.at - begun).as_millis());
     let body = &rings.message.body;
     assert_eq!(attribute(body, "direction").as_deref(), Some("recipient"));
-    assert!(!body.contains("sip:1003"), "nobody sees who calls: {body}");
-    let incoming = called.incoming(0, DEADLINE).expect("it rings");
+    assert!(!body.contains("sip:1003"), "the caller ID is not disclosed: {body}");
+    let incoming = called.incoming(0, DEADLINE).expect("the callee rings");
     incoming.answer();
     assert!(call.answered(DEADLINE));
-    let talks = lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
-    assert!(!talks.message.body.contains("sip:1003"), "with whom is private");
+    let talks = lamp.shows(Light::Talks, DEADLINE).expect("BLF shows busy");
+    assert!(!talks.message.body.contains("sip:1003"), "the remote party is not disclosed");
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE).expect("BLF shows idle");
 
-    println!("the key with the lamp picks the next call up");
+    println!("the BLF key picks up the next call");
     let call = caller.call(server, "1004");
-    let rings = lamp.shows(Light::Rings, DEADLINE).expect("the lamp blinks");
-    let named = |name| attribute(&rings.message.body, name).expect("the document names the call");
+    let rings = lamp.shows(Light::Rings, DEADLINE).expect("BLF shows ringing");
+    let named = |name| attribute(&rings.message.body, name).expect("dialog-info identifies the call");
     let dialog = format!("{};to-tag={};from-tag={}", named("call-id"), named("local-tag"), named("remote-tag"));
     let picker = phone(&cluster, "1005", server);
     // Pickup is refused until the call has rung for a second.
@@ -82,19 +82,19 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     });
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
-    taken.ended(DEADLINE).expect("it is told");
-    lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
+    taken.ended(DEADLINE).expect("the pickup leg ends");
+    lamp.shows(Light::Free, DEADLINE).expect("BLF shows idle");
 
-    println!("renewed, and ended by the phone");
+    println!("refresh and unsubscribe");
     let before = lamp.reports().len();
     assert_eq!(lamp.renew(600).status(), Some(200));
-    lamp.wait(before, DEADLINE, |_| true).expect("each renewal is followed by a report");
+    lamp.wait(before, DEADLINE, |_| true).expect("a NOTIFY follows each refresh");
     assert_eq!(lamp.renew(0).status(), Some(200));
     let is_last = |report: &Message| {
         let state = report.header("Subscription-State");
         state.is_some_and(|state| state.starts_with("terminated"))
     };
-    lamp.wait(before, DEADLINE, is_last).expect("the phone is told that it is over");
+    lamp.wait(before, DEADLINE, is_last).expect("final NOTIFY");
     assert_eq!(lamp.renew(600).status(), Some(481));
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -106,13 +106,13 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     let _agent = phone(&cluster, "1001", server);
     let mut lamp = lamp(&cluster, "1005", server);
     assert_eq!(lamp.subscribe("1001", "dialog", 600).status(), Some(200));
-    lamp.shows(Light::Free, DEADLINE).expect("it is told at once");
+    lamp.shows(Light::Free, DEADLINE).expect("initial NOTIFY");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");
     let customer = Phone::new(local(83), "5550001", "", 440);
     let call = customer.call(server, "4008");
     assert!(call.answered(DEADLINE));
-    lamp.shows(Light::Rings, DEADLINE).expect("the offer shows");
+    lamp.shows(Light::Rings, DEADLINE).expect("BLF shows the offer");
     // Some clients use the presence package for their contact list.
     for (extension, basic) in [("1001", "open"), ("1002", "closed")] {
         let mut list = self::lamp(&cluster, "1006", server);
@@ -124,7 +124,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     // Simulates a phone that has rebooted and lost its subscription.
     lamp.answer_with(481);
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE).expect("it is told once more");
+    lamp.shows(Light::Free, DEADLINE).expect("one last NOTIFY");
     let gone = lamp.wait(usize::MAX, Duration::from_secs(1), |_| true);
     assert!(gone.is_none());
     assert_eq!(lamp.renew(600).status(), Some(481));
@@ -146,24 +146,24 @@ fn lamps_are_right_soon_after_a_node_dies() {
     let mut lamp = lamp(&cluster, "1005", dying);
     assert_eq!(lamp.subscribe("1004", "dialog", 600).status(), Some(200));
     let call = caller.call(safe, "1004");
-    called.incoming(0, DEADLINE).expect("it rings").answer();
+    called.incoming(0, DEADLINE).expect("the callee rings").answer();
     assert!(call.answered(DEADLINE));
-    lamp.shows(Light::Talks, DEADLINE).expect("the lamp is lit");
+    lamp.shows(Light::Talks, DEADLINE).expect("BLF shows busy");
 
     let (before, killed_at) = (lamp.reports().len(), cluster.kill(leader));
     let told = lamp.wait(before, DEADLINE, |_| true);
-    let told = told.expect("the next holder of the address goes on");
+    let told = told.expect("the new address holder sends a NOTIFY");
     assert_eq!(light(&told.message), Light::Talks);
     let outage = told.at.saturating_duration_since(killed_at);
-    latency::record("the lamp is right again", outage, 2 * OUTAGE_MAX);
+    latency::record("BLF recovers", outage, 2 * OUTAGE_MAX);
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
+    lamp.shows(Light::Free, DEADLINE).expect("BLF shows idle");
 
     // The subscription can still be refreshed within the same dialog.
     assert_eq!(lamp.renew(600).status(), Some(200));
     let call = caller.call(safe, "1004");
-    lamp.shows(Light::Rings, DEADLINE).expect("it blinks again");
+    lamp.shows(Light::Rings, DEADLINE).expect("BLF shows ringing again");
     call.hang_up();
-    lamp.shows(Light::Free, DEADLINE).expect("it goes out again");
+    lamp.shows(Light::Free, DEADLINE).expect("BLF shows idle again");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

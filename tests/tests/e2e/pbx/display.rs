@@ -33,16 +33,16 @@ fn colleagues_see_names_and_learn_of_a_transfer() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     assert_eq!(told(&call, "P-Asserted-Identity"), "\"Bo Li\" <sip:1002");
     assert_eq!(told(&call, "Remote-Party-ID"), "\"Bo Li\" <sip:1002");
-    let talk = called.incoming(0, DEADLINE).expect("it rang there");
+    let talk = called.incoming(0, DEADLINE).expect("the callee rings");
     assert_eq!(told(&talk, "From"), "\"陈晓明\" <sip:1001");
-    assert_eq!(call.view().connected, None, "it knows already");
+    assert_eq!(call.view().connected, None, "no connected party update is needed yet");
     assert_eq!(talk.refer("1003"), Some(202));
-    let passed = third.incoming(0, DEADLINE).expect("the colleague's phone rings");
+    let passed = third.incoming(0, DEADLINE).expect("the target rings");
     assert_eq!(told(&passed, "From"), "\"陈晓明\" <sip:1001");
-    let named = eventually(DEADLINE, "the caller's phone shows the colleague", || call.view().connected);
+    let named = eventually(DEADLINE, "the caller gets a connected party update", || call.view().connected);
     assert!(named.starts_with("\"Cy Wu\" <sip:1003@"), "{named}");
     call.hang_up();
-    passed.ended(DEADLINE).expect("the other side is told");
+    passed.ended(DEADLINE).expect("the target is disconnected");
 }
 
 #[test]
@@ -57,19 +57,19 @@ fn customers_have_names_inside_and_nobody_has_outside() {
     customer.set_policy(AT_ONCE);
     let call = customer.call(cluster.service(0), "4010");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    assert_eq!(told(&call, "P-Asserted-Identity"), "", "nothing leaves");
-    let talk = called.incoming(0, DEADLINE).expect("it rang there");
+    assert_eq!(told(&call, "P-Asserted-Identity"), "", "no identity is sent to the trunk");
+    let talk = called.incoming(0, DEADLINE).expect("the callee rings");
     let from = told(&talk, "From");
     assert!(from.starts_with("\"Lee\" <sip:"), "{from}");
     call.hang_up();
-    talk.ended(DEADLINE).expect("the other side is told");
+    talk.ended(DEADLINE).expect("the callee is disconnected");
 
     let call = caller.call(cluster.service(0), "962345678");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let shown = told(&call, "P-Asserted-Identity");
-    assert_eq!(shown, "\"Lee\" <sip:962345678", "as it was dialled");
-    let outside = customer.incoming(1, DEADLINE).expect("it rang there");
+    assert_eq!(shown, "\"Lee\" <sip:962345678", "the number as dialled");
+    let outside = customer.incoming(1, DEADLINE).expect("the customer's phone rings");
     assert_eq!(told(&outside, "From"), "<sip:1001");
     call.hang_up();
-    outside.ended(DEADLINE).expect("the other side is told");
+    outside.ended(DEADLINE).expect("the customer is disconnected");
 }

@@ -110,7 +110,7 @@ fn blf_keys_show_parking_dnd_and_agent_state() {
     let slot = key("701");
     let call = caller.call(server, "1001");
     assert_hears(&call, 620);
-    assert_eq!(agent.incoming(0, DEADLINE).expect("it rang").refer("701"), Some(202));
+    assert_eq!(agent.incoming(0, DEADLINE).expect("the agent's phone rings").refer("701"), Some(202));
     slot.shows(Light::Talks, DEADLINE).expect("lit while parked");
     assert_hears(&agent.call(server, "701"), 440);
     slot.shows(Light::Free, DEADLINE).expect("off once retrieved");
@@ -169,7 +169,7 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
 
     let emergency = depot.call(server, "112");
     assert_hears(&emergency, 700);
-    assert_eq!(psap.incoming(1, DEADLINE).expect("it rang").view().peer, "+4940555099");
+    assert_eq!(psap.incoming(1, DEADLINE).expect("the PSAP rings").view().peer, "+4940555099");
     let mut other = baresip(&cluster, "1005");
     other.dial("1030");
     assert!(other.wait_for("CALL_CLOSED", DEADLINE));
@@ -188,7 +188,7 @@ fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
         cluster.api(survivor).list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == "SW0605")
     });
     assert_hears(&depot.call(server, "112"), 700);
-    assert_eq!(psap.incoming(3, DEADLINE).expect("it rang").view().peer, "+4940555099");
+    assert_eq!(psap.incoming(3, DEADLINE).expect("the PSAP rings").view().peer, "+4940555099");
     assert_hears(&psap.call(server, "+4940555099"), 440);
 }
 
@@ -225,7 +225,7 @@ fn an_outage_notice_survives_its_node_and_the_caller_is_called_back() {
     assert_hears(&call, MUSIC_HZ);
     let owner = cluster.holder(server);
     cluster.kill(owner);
-    eventually(DEADLINE, "the callback is taken", || {
+    eventually(DEADLINE, "the callback request is accepted", || {
         call.audio().dial("1");
         call.ended(Duration::from_secs(1))
     });

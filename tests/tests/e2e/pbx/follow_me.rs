@@ -53,7 +53,7 @@ impl Office {
         let cluster = Cluster::sized_with(nodes, "basic.toml", |folder| {
             let path = folder.join("basic.toml");
             let text = std::fs::read_to_string(&path).expect("the site");
-            std::fs::write(path, text + SITE).expect("writes");
+            std::fs::write(path, text + SITE).expect("writable");
         });
         let carrier = Phone::at(([127, 0, 0, 79], 5070).into(), "carrier", "", 880);
         carrier.set_policy(Policy::EarlyMedia);

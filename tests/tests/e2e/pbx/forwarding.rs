@@ -22,7 +22,7 @@ pub(crate) fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
 pub(crate) fn dials(cluster: &Cluster, phone: &Phone, code: &str) {
     let call = phone.call(cluster.service(0), code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
-    let over = call.ended(DEADLINE).expect("a tone, then the end");
+    let over = call.ended(DEADLINE).expect("the PBX hangs up after the confirmation tone");
     assert!(over.ended_by_peer, "{code}: {over:?}");
 }
 
@@ -34,17 +34,17 @@ pub(crate) fn done(cluster: &Cluster, words: &[&str]) -> String {
 
 pub(crate) fn talk(caller: &Call, called: &Call, [caller_hz, called_hz]: [u32; 2]) {
     hears(caller, called_hz, "the caller");
-    hears(called, caller_hz, "the called");
+    hears(called, caller_hz, "the callee");
 }
 
 /// Waits for the CDR of the only call between these numbers.
 fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
-    eventually(DEADLINE, "the call has a record", || {
+    eventually(DEADLINE, "the CDR is written", || {
         let records = cluster.any_api().cdrs()?;
         let own = |row: &Value| row["from"] == from && row["to"] == to;
         let mut own = records.into_iter().filter(own);
         let first = own.next()?;
-        assert!(own.next().is_none(), "one call, one record");
+        assert!(own.next().is_none(), "duplicate CDR");
         Some(first)
     })
 }
@@ -62,7 +62,7 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     cluster.kill(holder);
     let call = caller.call(cluster.service(0), "1004");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let taken = colleague.incoming(0, DEADLINE).expect("it rings there");
+    let taken = colleague.incoming(0, DEADLINE).expect("the target rings");
     talk(&call, &taken, [440, 880]);
     let invite = taken.peer_message();
     let told = invite.header("Diversion").unwrap_or_default();
@@ -70,12 +70,12 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     let history = invite.header("History-Info").unwrap_or_default();
     assert!(history.contains("index=1.1"), "{history:?}");
     call.hang_up();
-    taken.ended(DEADLINE).expect("the other side is told");
+    taken.ended(DEADLINE).expect("the target is disconnected");
     assert!(away.calls().iter().all(|call| !call.view().incoming));
     let record = record(&cluster, "1003", "1004");
-    let segments = record["segments"].as_array().expect("it has parts");
+    let segments = record["segments"].as_array().expect("segments");
     let forwarded = segments.iter().find(|one| one["kind"] == "ring");
-    let forwarded = forwarded.expect("a phone rang");
+    let forwarded = forwarded.expect("a ring segment");
     assert_eq!(forwarded["forwarded_by"], serde_json::json!(["1004"]));
 
     // Set forward-on-busy and DND through the CLI.
@@ -91,7 +91,7 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     call.hang_up();
     dials(&cluster, &away, "*70");
     let refused = caller.call(cluster.service(1), "1004");
-    let refused = refused.ended(DEADLINE).expect("it is refused");
+    let refused = refused.ended(DEADLINE).expect("the call is rejected");
     assert_eq!(refused.status, Some(486));
     let (code, _, err) = cluster.command(&["extension", "forward", "1004", "--always", "777"]);
     assert_eq!(code, 1, "{err}");
@@ -103,7 +103,7 @@ fn with_group(site: &std::path::Path) {
     let text = std::fs::read_to_string(&path).expect("the site");
     let group = "\n[[ring_group]]\nname = \"office\"\nnumbers = [\"600\"]\n\
         members = [\"1004-1005\"]\nring = \"in_turn\"\nring_s = 4\notherwise = \"queue:main\"\n";
-    std::fs::write(&path, text + group).expect("a folder of the test");
+    std::fs::write(&path, text + group).expect("writable site file");
 }
 
 #[test]
@@ -114,9 +114,9 @@ fn ring_group_rings_in_turn_and_leads_to_a_queue() {
     let first = phone(&cluster, "1004", 620);
     let second = phone(&cluster, "1005", 880);
     let call = caller.call(cluster.service(0), "600");
-    let rang = first.incoming(0, DEADLINE).expect("the first one rings");
-    rang.ended(DEADLINE).expect("for four seconds");
-    let taken = second.incoming(0, DEADLINE).expect("then the second one");
+    let rang = first.incoming(0, DEADLINE).expect("the first member rings");
+    rang.ended(DEADLINE).expect("the first member times out");
+    let taken = second.incoming(0, DEADLINE).expect("the second member rings");
     taken.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     talk(&call, &taken, [440, 880]);
@@ -125,7 +125,7 @@ fn ring_group_rings_in_turn_and_leads_to_a_queue() {
     done(&cluster, &["extension", "dnd", "1005", "on"]);
     let call = caller.call(cluster.service(1), "600");
     assert!(call.answered(DEADLINE), "the queue answers: {:?}", call.view());
-    hears(&call, MUSIC_HZ, "the caller waits");
+    hears(&call, MUSIC_HZ, "the queued caller");
 }
 
 #[test]
@@ -139,20 +139,20 @@ fn command_rings_the_extension_and_then_the_other_side() {
     let id = done(&cluster, &["call", "dial", "1003", "1004", "--auto-answer"]);
     let prompt = caller.incoming(0, DEADLINE).expect("the extension rings first");
     let invite = prompt.peer_message();
-    assert_eq!(prompt.view().peer, "1004", "it shows who will be called");
+    assert_eq!(prompt.view().peer, "1004", "the caller ID shows the destination");
     let asked = invite.header("Call-Info").unwrap_or_default();
     assert!(asked.contains("answer-after=0"), "{asked:?}");
-    assert!(called.calls().is_empty(), "not before the answer");
+    assert!(called.calls().is_empty(), "the destination is dialled only after the answer");
     prompt.answer();
-    let taken = called.incoming(0, DEADLINE).expect("then the other side");
+    let taken = called.incoming(0, DEADLINE).expect("the destination rings");
     assert_eq!(taken.view().peer, "1003");
     talk(&prompt, &taken, [440, 620]);
     taken.hang_up();
-    prompt.ended(DEADLINE).expect("the other side is told");
+    prompt.ended(DEADLINE).expect("the extension is disconnected");
     let record = record(&cluster, "1003", "1004");
     assert_eq!(record["disposition"], "answered");
     assert_eq!(record["call"], id.trim());
-    let outcome = eventually(DEADLINE, "the outcome is told", || {
+    let outcome = eventually(DEADLINE, "the outcome event", || {
         let event = events.poll().ok()??;
         (event["type"] == "command.outcome").then_some(event)
     });
@@ -167,7 +167,7 @@ fn second_caller_finds_a_phone_busy_that_takes_one_call() {
         let path = site.join("basic.toml");
         let text = std::fs::read_to_string(&path).expect("the site");
         let door = "\n[[extension]]\nrange = \"1030\"\ncall_waiting = false\n";
-        std::fs::write(&path, text + door).expect("a folder of the test");
+        std::fs::write(&path, text + door).expect("writable site file");
     });
     let one = phone(&cluster, "1030", 440);
     let caller = phone(&cluster, "1003", 620);
@@ -177,10 +177,10 @@ fn second_caller_finds_a_phone_busy_that_takes_one_call() {
     let first = caller.call(cluster.service(0), "1030");
     assert!(first.answered(DEADLINE), "{:?}", first.view());
     let second = other.call(cluster.service(1), "1030");
-    let second = second.ended(DEADLINE).expect("it is refused");
+    let second = second.ended(DEADLINE).expect("the call is rejected");
     assert_eq!(second.status, Some(486));
     done(&cluster, &["extension", "forward", "1030", "--busy", "1004"]);
     let third = caller.call(cluster.service(1), "1030");
     assert!(third.answered(DEADLINE), "{:?}", third.view());
-    assert!(other.incoming(1, DEADLINE).is_some(), "it went there");
+    assert!(other.incoming(1, DEADLINE).is_some(), "the call is forwarded on busy");
 }

@@ -19,18 +19,18 @@ use strowger_tests::tone;
 fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     let cluster = Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("the site is there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let number = "number = \"4008\"\n";
         let text = text.replacen(number, &format!("{number}hours = \"office\"\n"), 1);
         let text = text.replacen("[tenant]\n", "[tenant]\ntimezone = \"Asia/Shanghai\"\n", 1);
         let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
         let week = days.map(|day| format!("{day} = \"00:00-24:00\"\n")).concat();
         let hours = format!("\n[[hours]]\nname = \"office\"\ntimezone = \"Asia/Shanghai\"\n{week}");
-        std::fs::write(&file, text + &hours).expect("the folder is ours");
+        std::fs::write(&file, text + &hours).expect("writable site file");
     });
     let api = cluster.any_api();
     let state = |wanted: &str| {
-        eventually(DEADLINE, "the hours are so", || {
+        eventually(DEADLINE, "the hours reach the expected state", || {
             let hours = cluster.command_list(&["hours", "list"]);
             hours.iter().find(|one| one["state"] == wanted).cloned()
         })
@@ -60,10 +60,10 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
         let loudest = heard.iter().map(|sample| sample.unsigned_abs()).max();
         loudest.is_some_and(|loudest| loudest > 1_000) && tone::share(&heard, 8_000, MUSIC_HZ) < 0.3
     })
-    .expect("somebody speaks");
-    call.wait(DEADLINE, |view| view.ended.is_some()).expect("then the call ends");
+    .expect("the announcement plays");
+    call.wait(DEADLINE, |view| view.ended.is_some()).expect("the call ends");
     assert!(call.view().ended_by_peer, "{:?}", call.view());
-    let record = eventually(DEADLINE, "the record is there", || {
+    let record = eventually(DEADLINE, "the CDR is written", || {
         let rows = api.cdrs()?;
         rows.into_iter().find(|row| row["from"] == "5550002")
     });
@@ -77,7 +77,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let audio = call.audio();
-    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("he waits in the queue");
+    call.wait(DEADLINE, |_| audio.hears(MUSIC_HZ)).expect("the caller is queued");
     call.hang_up();
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -102,11 +102,11 @@ fn local(moment: Moment) -> Moment {
 
 /// Writes the basic site with opening hours for its number. Returns the path.
 fn site(folder: &Path, name: &str, more_numbers: &str, hours: &str) -> String {
-    let text = std::fs::read_to_string(folder.join("basic.toml")).expect("the site is there");
+    let text = std::fs::read_to_string(folder.join("basic.toml")).expect("readable site file");
     let number = "number = \"4008\"\n";
     let text = text.replacen(number, &format!("{number}hours = \"office\"\n"), 1);
     let path = folder.join(name);
-    std::fs::write(&path, format!("{text}\n{more_numbers}\n{hours}")).expect("ours");
+    std::fs::write(&path, format!("{text}\n{more_numbers}\n{hours}")).expect("writable directory");
     path.to_str().expect("plain ASCII").to_owned()
 }
 
@@ -139,15 +139,15 @@ fn day(cluster: &Cluster, date: &str) -> Value {
 fn is_refused(cluster: &Cluster, phone: &Phone, at: usize, number: &str) {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let view = call.ended(DEADLINE).expect("the exchange hangs up");
+    let view = call.ended(DEADLINE).expect("the PBX hangs up");
     assert!(view.ended_by_peer, "{view:?}");
     let heard = call.audio().heard(Duration::from_secs(3));
     let loud = tone::loud_stretches(&heard, tone::RATE);
-    assert!(loud > 0, "somebody says that it is closed");
-    let record = eventually(DEADLINE, "the record is there", || records(&cluster.any_api(), phone.user()).pop());
+    assert!(loud > 0, "the closed announcement plays");
+    let record = eventually(DEADLINE, "the CDR is written", || records(&cluster.any_api(), phone.user()).pop());
     let said = (&record["disposition"], &record["sip_status"], &record["q850"]);
     assert_eq!(said, (&"rejected".into(), &480.into(), &21.into()), "{record:#}");
-    assert!(record["queue"].is_null(), "no queue counts him: {record:#}");
+    assert!(record["queue"].is_null(), "the call is not attributed to a queue: {record:#}");
 }
 
 fn records(api: &Api, from: &str) -> Vec<Value> {
@@ -159,7 +159,7 @@ fn records(api: &Api, from: &str) -> Vec<Value> {
 fn waits(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> strowger_tests::phone::Call {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("he waits in the queue");
+    call.wait(DEADLINE, |_| call.audio().hears(MUSIC_HZ)).expect("the caller is queued");
     call
 }
 
@@ -174,7 +174,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
         clock = Some(own);
         environment
     });
-    let clock = clock.expect("made while starting");
+    let clock = clock.expect("created during startup");
     let change = clock.now().plus(15).next_minute();
     let minute = local(change).minute();
     println!("it is {} UTC; hours change at {}", clock.now().text(), change.text());
@@ -190,7 +190,7 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     apply(&cluster, &site(&cluster.site_folder(), "timed.toml", more, &hours));
 
     for (name, state) in [("office", "closed"), ("early", "open")] {
-        let row = shown(&cluster, name).expect("in the site");
+        let row = shown(&cluster, name).expect("the hours exist");
         assert_eq!(row["state"], state, "{row:#}");
         let next = row["next_change_at"].as_str().unwrap_or_default();
         assert!(next.starts_with(&change.text()), "{row:#}");
@@ -203,23 +203,23 @@ fn hours_open_and_close_on_time_though_the_leader_dies() {
     let stays = waits(&cluster, &other, 3, "4009");
 
     let left = clock.until(change);
-    assert!(!left.is_zero(), "the machine is too slow for this");
+    assert!(!left.is_zero(), "the host is too slow for this test");
     std::thread::sleep(left.saturating_sub(Duration::from_millis(1_500)));
     let leader = cluster.leader();
     cluster.kill(leader);
-    println!("the leader is killed {} ms before", clock.until(change).as_millis());
+    println!("leader killed {} ms before the change", clock.until(change).as_millis());
     std::thread::sleep(clock.until(change));
     let begun = Instant::now();
     eventually(DEADLINE, "the hours have changed", || {
         let office = shown(&cluster, "office")?["state"] == "open";
         (office && shown(&cluster, "early")?["state"] == "closed").then_some(())
     });
-    println!("shown {} ms after the minute", begun.elapsed().as_millis());
+    println!("change visible {} ms after the minute", begun.elapsed().as_millis());
     let call = waits(&cluster, &caller, 2, "4008");
     let late = Phone::new(IpAddr::from([127, 0, 0, 86]), "5550005", "", 440);
     is_refused(&cluster, &late, 3, "4009");
     stays.audio().forget();
-    stays.wait(DEADLINE, |_| stays.audio().hears(MUSIC_HZ)).expect("who was in the queue stays there");
+    stays.wait(DEADLINE, |_| stays.audio().hears(MUSIC_HZ)).expect("an already queued caller stays queued");
     for call in [call, stays] {
         call.hang_up();
     }
@@ -235,7 +235,7 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
         clock = Some(own);
         environment
     });
-    let clock = clock.expect("made while starting");
+    let clock = clock.expect("created during startup");
     // Hours are precomputed 15 days ahead, so this holiday is beyond the horizon. The same weekday a week earlier is
     // open.
     let far = thursday.plus(20 * DAY_S);
@@ -243,7 +243,7 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
     let holiday = format!("[[holiday]]\nhours = \"office\"\ndate = \"{date}\"\nopen = \"\"\n");
     let hours = week("office", |_| "00:00-24:00".to_owned()) + &holiday;
     apply(&cluster, &site(&cluster.site_folder(), "holiday.toml", "", &hours));
-    assert_eq!(shown(&cluster, "office").expect("in the site")["state"], "open");
+    assert_eq!(shown(&cluster, "office").expect("the hours exist")["state"], "open");
     let told = day(&cluster, &date);
     assert_eq!(told["holiday"], true, "{told:#}");
     assert_eq!(told["times"], serde_json::json!([]), "{told:#}");
@@ -253,7 +253,7 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
     let caller = Phone::new(IpAddr::from([127, 0, 0, 84]), "5550006", "", 440);
     waits(&cluster, &caller, 1, "4008").hang_up();
 
-    println!("all nodes are killed, and come back twenty days later");
+    println!("killing all nodes and restarting them twenty days later");
     for node in 1..=3 {
         cluster.kill(node);
     }
@@ -263,8 +263,8 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
     cluster.restart_all_with(&environment);
     let begun = Instant::now();
     let row =
-        eventually(DEADLINE, "it is a holiday", || shown(&cluster, "office").filter(|row| row["state"] == "closed"));
-    println!("known {} ms after the last node was ready", begun.elapsed().as_millis());
+        eventually(DEADLINE, "the holiday applies", || shown(&cluster, "office").filter(|row| row["state"] == "closed"));
+    println!("holiday applied {} ms after the last node was ready", begun.elapsed().as_millis());
     let next = row["next_change_at"].as_str().unwrap_or_default();
     let midnight = far.plus(15 * 3_600);
     assert!(next.starts_with(&midnight.text()), "{row:#}");

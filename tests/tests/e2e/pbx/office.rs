@@ -86,7 +86,7 @@ fn a_desk_phone_toggles_night_mode_dials_a_pattern_and_parks() {
     announcement.ended(DEADLINE).expect("the slot is announced");
     let slot = key("701");
     slot.shows(Light::Talks, DEADLINE).expect("parked");
-    carrier.incoming(0, DEADLINE).expect("it was called").hang_up();
+    carrier.incoming(0, DEADLINE).expect("the outbound call").hang_up();
     slot.shows(Light::Free, DEADLINE).expect("the caller has hung up");
 }
 

@@ -23,11 +23,11 @@ fn local(last: u8) -> IpAddr {
 fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
     let source = SocketAddr::new(from, 0);
-    socket.bind(&source.into()).expect("an address of this machine");
+    socket.bind(&source.into()).expect("a local address");
     let address = SocketAddr::new(service.ip(), PORT);
     socket.connect_timeout(&address.into(), DEADLINE).ok()?;
     let mut stream = TcpStream::from(socket);
-    stream.set_read_timeout(Some(DEADLINE)).expect("a time");
+    stream.set_read_timeout(Some(DEADLINE)).expect("timeout set");
     let request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n");
     stream.write_all(request.as_bytes()).ok()?;
     let mut answer = String::new();
@@ -48,15 +48,15 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     let mut cluster = Cluster::start_with("basic.toml", |folder| {
         let file = OpenOptions::new().append(true).open(folder.join("basic.toml"));
         let phones = b"\n[provisioning]\nnetworks = [\"127.0.0.64/26\"]\n";
-        file.and_then(|mut file| file.write_all(phones)).expect("copied before");
+        file.and_then(|mut file| file.write_all(phones)).expect("writable site file");
     });
     let (desk, other, outside) = (local(91), local(92), local(201));
     let first = cluster.service(0);
     let holder = cluster.holder(first);
     let mut others = cluster.sip().iter().copied();
     let second = others.find(|one| cluster.holder(*one) != holder);
-    let second = second.expect("the nodes share the addresses");
-    let unknown = eventually(DEADLINE, "phones are served", || fetch(desk, first, FILE));
+    let second = second.expect("an address on another node");
+    let unknown = eventually(DEADLINE, "the provisioning server is up", || fetch(desk, first, FILE));
     assert_eq!(unknown.0, 404);
 
     let words = ["phone", "add", "00:15:65:AB:CD:EF", "1007", "--model", "yealink-t4x"];
@@ -64,23 +64,23 @@ fn a_new_phone_sets_itself_up_at_any_node() {
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("http://127.0.0.") && out.contains(":8088/"), "{out}");
     for service in [first, second] {
-        let refused = eventually(DEADLINE, "that node answers", || fetch(outside, service, FILE));
-        assert_eq!(refused.0, 403, "another network");
+        let refused = eventually(DEADLINE, "the node responds", || fetch(outside, service, FILE));
+        assert_eq!(refused.0, 403, "outside the allowed networks");
     }
     let get = |from, service| {
-        eventually(DEADLINE, "the phone is known there", || {
+        eventually(DEADLINE, "the node serves the phone's configuration", || {
             let (status, file) = fetch(from, service, FILE)?;
             (status == 200).then_some(file)
         })
     };
     let file = get(desk, first);
-    let secret = setting(&file, "account.1.password").expect("the first file has it");
+    let secret = setting(&file, "account.1.password").expect("the first fetch includes the password");
     let again = get(desk, second);
     assert_eq!(setting(&again, "account.1.password"), Some(secret), "the same phone");
     let later = get(other, second);
     assert_eq!(setting(&later, "account.1.user_name"), Some("1007"));
     assert_eq!(setting(&later, "account.1.password"), None);
-    println!("two nodes served the phone; its password was given out once");
+    println!("two nodes served the phone; its password was issued once");
 
     let login = setting(&file, "account.1.auth_name").expect("a name");
     let phone = Phone::with_login(desk, "1007", Login::new(login, secret));
@@ -93,18 +93,18 @@ fn a_new_phone_sets_itself_up_at_any_node() {
         assert_eq!(phone.register(server(number), 120), Some(200));
     }
     let older = Phone::new(other, "1007", &cluster.password("1007"), 440);
-    assert_eq!(older.register(first, 120), Some(200), "it keeps its password");
+    assert_eq!(older.register(first, 120), Some(200), "the extension's own password still works");
 
     cluster.kill(holder);
     let file = eventually(DEADLINE, "another node serves the address", || {
         fetch(other, first, FILE).filter(|(status, _)| *status == 200)
     });
     assert_eq!(setting(&file.1, "account.1.auth_name"), Some(login));
-    println!("after the death of a node, its address serves phones again");
+    println!("provisioning works again after failover");
 
     let (code, _, err) = cluster.command(&["phone", "remove", "001565abcdef"]);
     assert_eq!(code, 0, "{err}");
-    eventually(DEADLINE, "the login of a removed phone ends", || {
+    eventually(DEADLINE, "the removed phone's credentials are revoked", || {
         (phone.register(second, 120) == Some(401)).then_some(())
     });
     assert_eq!(older.register(second, 120), Some(200));

@@ -49,7 +49,7 @@ fn day(kills: bool) {
         }
         office.settle();
     }
-    assert_eq!(failed, 0, "failed scenes");
+    assert_eq!(failed, 0, "failed scenarios");
     assert!(office.cluster.panics().is_empty());
 }
 

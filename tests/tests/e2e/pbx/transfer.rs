@@ -9,10 +9,10 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 /// The transferor, target and status of each transfer in the CDR of the call from `from`.
 fn transfers(cluster: &Cluster, from: &str) -> Vec<(String, String, u64)> {
-    let record = eventually(DEADLINE, "the call has a record", || {
+    let record = eventually(DEADLINE, "the CDR is written", || {
         let records = cluster.any_api().cdrs()?;
         let own: Vec<_> = records.into_iter().filter(|row| row["from"] == from).collect();
-        assert!(own.len() < 2, "one call, one record: {own:#?}");
+        assert!(own.len() < 2, "duplicate CDRs: {own:#?}");
         own.into_iter().next()
     });
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
@@ -57,15 +57,15 @@ fn baresip_passes_its_caller_on() {
     }
     caller.dial(&format!("sip:1004@{}", server.ip()));
     assert!(called.wait_for("CALL_ESTABLISHED", DEADLINE));
-    eventually(DEADLINE, "the two talk", || (caller.tenths_of(620) >= 5 && called.tenths_of(440) >= 5).then_some(()));
+    eventually(DEADLINE, "two-way audio", || (caller.tenths_of(620) >= 5 && called.tenths_of(440) >= 5).then_some(()));
     // 1006 is not registered, so the transfer fails and the original call resumes.
     called.command("transfer", &format!("sip:1006@{}", server.ip()));
     assert!(called.wait_for("TRANSFER_FAILED", DEADLINE), "{:?}", called.events());
     let before = caller.tenths_of(620);
-    eventually(DEADLINE, "the two talk on", || (caller.tenths_of(620) >= before + 10).then_some(()));
+    eventually(DEADLINE, "the original call resumes", || (caller.tenths_of(620) >= before + 10).then_some(()));
     called.command("transfer", &format!("sip:1005@{}", server.ip()));
     assert!(third.wait_for("CALL_ESTABLISHED", DEADLINE), "{:?}", third.events());
-    eventually(DEADLINE, "caller and colleague hear each other", || {
+    eventually(DEADLINE, "two-way audio between caller and target", || {
         (caller.tenths_of(880) >= 10 && third.tenths_of(440) >= 10).then_some(())
     });
     assert!(called.wait_for("CALL_CLOSED", DEADLINE), "{:?}", called.events());

@@ -129,7 +129,7 @@ fn calls_survive_a_node_but_not_their_trunk_or_quorum() {
     let scenarios = &files.report("--ring 5s --fail node:1@09:00:02+1m")["scenarios"];
     assert_eq!(outcomes(&scenarios[1]), outcomes(&scenarios[0]));
     assert_eq!(scenarios[1]["totals"]["failed_over"]["value"], 1.0);
-    assert_eq!(scenarios[1]["totals"]["asa_s"]["difference"]["value"], 2.0, "the agent is rung again");
+    assert_eq!(scenarios[1]["totals"]["asa_s"]["difference"]["value"], 2.0, "the call is offered to the agent again");
     for failure in ["--fail trunk:telco@09:00:15+10s", "--nodes 1 --fail node:1@09:00:15+10s"] {
         let scenario = &files.report(failure)["scenarios"][1];
         assert_eq!(outcomes(scenario), json!({"dropped": 2, "blocked": 1, "answered": 1}), "{failure}");

@@ -132,7 +132,7 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     let sign_in = json!({"id": "in", "type": "agent_sign_in", "agent": "a1"});
     cluster.api(1).post("/v1/commands", &sign_in).expect("node 1 is up");
     run(&cluster, "training call a1 late");
-    let call = trainee.incoming(0, DEADLINE).expect("it rings");
+    let call = trainee.incoming(0, DEADLINE).expect("the trainee's phone rings");
     assert_eq!(call.peer_message().user("From"), "training");
     assert_eq!(cluster.api(1).metric("strowger_calls", &[]), Some(0.0));
     call.answer();
@@ -153,7 +153,7 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
     let scored = cluster.api(1).post(&path, &json!({"answers": {"solution": 4}})).expect("node 1 is up");
     assert!(scored.status < 300, "{}", scored.json);
     run(&cluster, &format!("recording remove {}", row["recording"].as_str().expect("an id")));
-    eventually(DEADLINE, "the score outlasts the recording", || {
+    eventually(DEADLINE, "the score survives deletion of the recording", || {
         Some(first(&cluster, "/v1/training/calls"))
             .filter(|row| row["review"].is_null() && row["score_permille"] == 800)
     });
@@ -170,7 +170,7 @@ fn whisper_transcribes_a_call() {
     assert_eq!(code, 0, "{error}");
     let (cluster, trainee) = centre(1, "Good morning. I would like to speak to the manager about my order.");
     run(&cluster, "training call a1 late");
-    let call = trainee.incoming(0, DEADLINE).expect("it rings");
+    let call = trainee.incoming(0, DEADLINE).expect("the trainee's phone rings");
     call.audio().set_muted(true);
     call.answer();
     call.ended(DEADLINE).expect("the script ends");
@@ -181,13 +181,13 @@ fn whisper_transcribes_a_call() {
         .args(options.split(' '))
         .stdout(Stdio::null())
         .spawn()
-        .expect("it starts");
+        .expect("whisper-server starts");
     let text = within_time(4 * DEADLINE, || {
         let path = format!("/v1/recordings/{}/transcript", row["recording"].as_str()?);
         Some(cluster.api(1).get(&path).ok()?.json).filter(|found| found["state"] == "done")
     });
-    server.kill().expect("it is ours");
-    server.wait().expect("it ends");
+    server.kill().expect("whisper-server is killed");
+    server.wait().expect("whisper-server exits");
     let segments = &text.expect("a transcript")["segments"];
     assert_eq!((&segments[0]["speaker"], &segments[1]), (&json!("customer"), &Value::Null), "{segments}");
     assert!(segments[0]["text"].to_string().contains("speak to the manager"), "{segments}");

@@ -26,10 +26,10 @@ const AGENT_HZ: u32 = 700;
 /// Enables recording on the queue.
 pub fn records(folder: &Path) {
     let file = folder.join("basic.toml");
-    let text = std::fs::read_to_string(&file).expect("it was copied there");
+    let text = std::fs::read_to_string(&file).expect("readable site file");
     let changed = text.replace("strategy = ", "record = \"always\"\nstrategy = ");
     assert_ne!(text, changed);
-    std::fs::write(&file, changed).expect("the folder is writable");
+    std::fs::write(&file, changed).expect("writable site file");
 }
 
 /// A service address that a node holds.
@@ -76,8 +76,8 @@ impl Talk {
     /// Hangs up as the customer and returns the recording ID from the CDR.
     pub fn end(&self, cluster: &Cluster) -> String {
         self.call.hang_up();
-        self.offer.ended(DEADLINE).expect("the agent is told");
-        eventually(DEADLINE, "the record names the recording", || {
+        self.offer.ended(DEADLINE).expect("the agent is disconnected");
+        eventually(DEADLINE, "the CDR references the recording", || {
             let records = cluster.any_api().cdrs()?;
             let own = records.iter().find(|row| row["from"] == "5550001")?;
             own["recordings"][0].as_str().map(str::to_owned)
@@ -112,7 +112,7 @@ fn channels(file: &Path) -> [Vec<i16>; 2] {
     let spec = wav.spec();
     let format = (spec.channels, spec.sample_rate, spec.bits_per_sample);
     assert_eq!(format, (2, RATE, 16));
-    let all: Vec<i16> = wav.samples().collect::<Result<_, _>>().expect("whole");
+    let all: Vec<i16> = wav.samples().collect::<Result<_, _>>().expect("valid samples");
     [0, 1].map(|number| all.iter().skip(number).step_by(2).copied().collect())
 }
 
@@ -124,7 +124,7 @@ fn is_played(cluster: &Cluster, phone: &Phone, id: &str, lasts: Duration) {
     let call = phone.incoming(before, DEADLINE).expect("the phone rings");
     call.answer();
     let begun = Instant::now();
-    call.ended(lasts + DEADLINE).expect("it ends with the recording");
+    call.ended(lasts + DEADLINE).expect("the call ends with the recording");
     let took = begun.elapsed();
     let slack = Duration::from_secs(2);
     assert!(took + slack > lasts, "{took:?}");
@@ -148,7 +148,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
     hears(call, AGENT_HZ);
     hears(offer, CUSTOMER_HZ);
     let outage = killed_at.elapsed();
-    println!("they hear each other again {} ms after the kill", outage.as_millis());
+    println!("two-way audio resumed {} ms after the kill", outage.as_millis());
     std::thread::sleep(TALK);
     let id = talk.end(&cluster);
     let list = cluster.command_list(&["recording", "list"]);
@@ -159,11 +159,11 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
         events.any(
             |event| event["fields"]["message"] == "calls failed over to this node" && event["fields"]["talks"] == 1
         ),
-        "fast resume takes recorded calls"
+        "fast resume covers recorded calls"
     );
     // The last audio is written shortly after the call ends.
     std::thread::sleep(Duration::from_secs(1));
-    let shown = shown(&cluster, &id).expect("a node answers");
+    let shown = shown(&cluster, &id).expect("the recording exists");
     let gaps = shown["gaps"].as_array().expect("a list");
     assert_eq!(gaps.len(), 1, "{shown:#}");
     assert_eq!(gaps[0]["cause"], "takeover");
@@ -250,26 +250,26 @@ fn a_new_copy_is_made_when_a_node_is_removed() {
     std::thread::sleep(Duration::from_secs(2));
     let id = talk.end(&cluster);
     let copies = |cluster: &Cluster| shown(cluster, &id)?["copies"].as_u64();
-    eventually(COPIED, "two nodes have the whole sound", || (copies(&cluster) == Some(2)).then_some(()));
+    eventually(COPIED, "two complete replicas", || (copies(&cluster) == Some(2)).then_some(()));
     let (holders, others): (Vec<u64>, Vec<u64>) = (1..=3).partition(|node| stored(&cluster, *node, &id).is_some());
     let ([lost, left], [new]) = (&holders[..], &others[..]) else {
-        panic!("{holders:?} have it, {others:?} do not");
+        panic!("replicas on {holders:?}, none on {others:?}");
     };
     let sound = std::fs::read(export(&cluster, &id)).expect("just written");
 
     cluster.kill(*lost);
-    eventually(DEADLINE, "the node is known to be down, and removed", || {
+    eventually(DEADLINE, "the dead node is removed", || {
         let (code, ..) = cluster.command(&["node", "remove", &lost.to_string()]);
         (code == 0).then_some(())
     });
-    eventually(COPIED, "the third node has a new copy", || {
+    eventually(COPIED, "the third node has a replica", || {
         let is_there = stored(&cluster, *new, &id).is_some();
         (is_there && copies(&cluster) == Some(2)).then_some(())
     });
 
     // Leave only the new replica.
-    let old = stored(&cluster, *left, &id).expect("it was there");
-    std::fs::remove_file(old).expect("the test owns it");
+    let old = stored(&cluster, *left, &id).expect("the old replica");
+    std::fs::remove_file(old).expect("removable file");
     let again = std::fs::read(export(&cluster, &id)).expect("just written");
     assert!(again == sound, "{} and {} bytes", sound.len(), again.len());
     let lasts = shown(&cluster, &id).and_then(|shown| shown["length_ms"].as_u64());
@@ -285,20 +285,20 @@ const FIRST: usize = 5_001;
 /// Adds a recorded number for each extension of the answering device.
 fn records_the_device(folder: &Path) {
     let file = folder.join("takeover.toml");
-    let mut text = std::fs::read_to_string(&file).expect("it was copied there");
+    let mut text = std::fs::read_to_string(&file).expect("readable site file");
     for n in 0..CALLS {
         let (number, extension) = (FIRST + n, 3_001 + n);
         let target = format!("target = \"extension:{extension}\"");
-        write!(text, "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n").expect("into memory");
+        write!(text, "\n[[number]]\nnumber = \"{number}\"\n{target}\nrecord = \"always\"\n").expect("writing to a String cannot fail");
     }
-    std::fs::write(&file, text).expect("the folder is writable");
+    std::fs::write(&file, text).expect("writable site file");
 }
 
 /// Verifies a call's recording and returns the duration of the missing audio.
 fn is_complete(cluster: &Cluster, record: &Value, has_moved: bool, outage: Duration) -> Duration {
     let ms = |value: &Value| Duration::from_millis(value.as_u64().expect("a number"));
     let id = record["recordings"][0].as_str().expect("a recording");
-    let shown = shown(cluster, id).expect("it is kept");
+    let shown = shown(cluster, id).expect("the recording exists");
     let gaps = shown["gaps"].as_array().expect("a list");
     let missing: Duration = gaps.iter().map(|gap| ms(&gap["missing_ms"])).sum();
     let is_marked = gaps.iter().any(|gap| gap["cause"] == "takeover");
@@ -337,18 +337,18 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
     cluster.kill(victim);
     std::thread::sleep(TALK);
     let outage = quantile(&talks.gaps(), 1.0);
-    println!("{CALLS} calls go on after the kill; nobody heard silence for over {outage:.0} ms");
+    println!("{CALLS} calls survived the kill; longest audio gap {outage:.0} ms");
     talks.end();
 
-    let records = eventually(DEADLINE, "each call has its record", || {
+    let records = eventually(DEADLINE, "each call has a CDR", || {
         let records = cluster.any_api().cdrs()?;
         (records.len() >= CALLS).then_some(records)
     });
     assert_eq!(records.len(), CALLS);
     let ids = records.iter().filter_map(|row| row["recordings"][0].as_str());
     let ids: BTreeSet<&str> = ids.collect();
-    assert_eq!(ids.len(), CALLS, "each record names a recording of its own");
-    eventually(COPIED, "both nodes have all of them", || {
+    assert_eq!(ids.len(), CALLS, "each CDR references a distinct recording");
+    eventually(COPIED, "every recording has two replicas", || {
         let is_copied = |id: &&str| shown(&cluster, id).is_some_and(|row| row["copies"] == 2);
         ids.iter().all(is_copied).then_some(())
     });
@@ -363,8 +363,7 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
         missing.push(missed.as_secs_f64() * 1_000.0);
     }
     println!(
-        "{CALLS} files can be played, {moved} of calls whose node died; \
-         missing: p50 {:.0}, at most {:.0} ms",
+        "{CALLS} playable files, {moved} from failed-over calls; missing audio: p50 {:.0}, max {:.0} ms",
         quantile(&missing, 0.5),
         quantile(&missing, 1.0)
     );

@@ -12,7 +12,7 @@ fn status(cluster: &Cluster, node: u64, token: &str) -> u16 {
 
 fn is_answered(cluster: &Cluster, token: &str, wanted: u16) {
     for node in 1..=3 {
-        eventually(DEADLINE, &format!("node {node} answers {wanted}"), || {
+        eventually(DEADLINE, &format!("node {node} returns {wanted}"), || {
             (status(cluster, node, token) == wanted).then_some(())
         });
     }
@@ -28,23 +28,23 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     is_answered(&cluster, token, 200);
     let sue = |node: u64| cluster.api(node).with_token(token);
     let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1"});
-    let signed = sue(2).post("/v1/commands", &sign_in).expect("it answers");
+    let signed = sue(2).post("/v1/commands", &sign_in).expect("a response");
     assert_eq!(signed.status, 200, "{signed:?}");
     let drain = json!({"id": "x", "type": "node_drain", "node": "node_1"});
-    let refused = sue(3).post("/v1/commands", &drain).expect("it answers");
+    let refused = sue(3).post("/v1/commands", &drain).expect("a response");
     assert_eq!(refused.status, 403, "{refused:?}");
     assert_eq!(refused.json["error"]["code"], "SW0650");
-    println!("made at one node, valid at all: an agent is signed in, no node is drained");
+    println!("the token is valid on every node: it can sign an agent in, but not drain a node");
 
     let mut events = sue(3).events("").expect("the stream opens");
     assert_eq!(cluster.command(&["token", "revoke", "sue"]).0, 0);
     is_answered(&cluster, token, 401);
     eventually(DEADLINE, "the event stream is closed", || events.poll().is_err().then_some(()));
-    println!("revoked: refused at every node, the open event stream is closed");
+    println!("revoked: every node rejects the token, and the open event stream is closed");
 
     let leader = cluster.leader();
     cluster.kill(leader);
-    let trail = eventually(DEADLINE, "the others know who did it", || {
+    let trail = eventually(DEADLINE, "the audit trail survives the leader", || {
         let trail = cluster.command_list(&["audit", "--by", "sue"]);
         (!trail.is_empty()).then_some(trail)
     });
@@ -56,7 +56,7 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     assert_eq!(code, 0, "{err}");
     is_answered(&cluster, &old, 401);
     let read = |name: &str| {
-        let text = std::fs::read_to_string(cluster.dir().join(name)).expect("the file is there");
+        let text = std::fs::read_to_string(cluster.dir().join(name)).expect("readable token file");
         text.trim().to_owned()
     };
     let new = read("admin.token");
@@ -68,6 +68,6 @@ fn supervisors_token_works_everywhere_until_it_is_revoked() {
     }
     let tokens: Vec<Value> = cluster.command_list(&["token", "list"]);
     assert!(tokens.is_empty(), "{tokens:?}");
-    println!("the admin token is another one, at every node and in every file");
+    println!("the admin token is rotated on every node and in every file");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

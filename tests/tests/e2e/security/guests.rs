@@ -25,9 +25,9 @@ struct Writer {
 
 impl Writer {
     fn at(last: u8) -> Self {
-        let socket = UdpSocket::bind(SocketAddr::from(([127, 0, 3, last], 0))).expect("an address of this machine");
+        let socket = UdpSocket::bind(SocketAddr::from(([127, 0, 3, last], 0))).expect("a local address");
         let tick = Some(Duration::from_millis(20));
-        socket.set_read_timeout(tick).expect("UDP takes a timeout");
+        socket.set_read_timeout(tick).expect("timeout set");
         Self { socket, serial: Cell::new(0) }
     }
 
@@ -63,7 +63,7 @@ impl Writer {
         while Instant::now() < until {
             if sent.is_none_or(|at| at.elapsed() > RESEND) {
                 let all = self.socket.send_to(&request.bytes(), server);
-                all.expect("loopback takes it");
+                all.expect("datagram sent");
                 sent = Some(Instant::now());
             }
             let Ok((length, _)) = self.socket.recv_from(&mut buffer) else {
@@ -78,7 +78,7 @@ impl Writer {
                 return answer;
             }
         }
-        panic!("no answer to {}", request.start);
+        panic!("no response to {}", request.start);
     }
 
     fn status(&self, server: SocketAddr, request: &Message) -> u16 {
@@ -108,26 +108,26 @@ impl Writer {
             .with("Call-ID", header("Call-ID"))
             .with("CSeq", "1 ACK");
         let all = self.socket.send_to(&ack.bytes(), server);
-        all.expect("loopback takes it");
+        all.expect("datagram sent");
     }
 }
 
 /// The Authorization header value for the challenge in `challenged`.
 fn answer_to(challenged: &Message, request: (&str, &str), account: (&str, &str)) -> String {
     let challenge = challenged.header("WWW-Authenticate").expect("a challenge");
-    authorization(challenge, &[Algorithm::Md5], request, account).expect("it asks for MD5")
+    authorization(challenge, &[Algorithm::Md5], request, account).expect("an MD5 challenge")
 }
 
 /// Like [`digest_response`], but without `qop` (RFC 2069).
 fn plain_answer_to(challenged: &Message, request: (&str, &str), account: (&str, &str)) -> String {
     let challenge = challenged.header("WWW-Authenticate").expect("a challenge");
     let challenge = challenge.replace("qop=", "old=");
-    authorization(&challenge, &[Algorithm::Md5], request, account).expect("it asks for MD5")
+    authorization(&challenge, &[Algorithm::Md5], request, account).expect("an MD5 challenge")
 }
 
 /// Waits until every node lists the ban of a source, or none does.
 fn wait_listed(cluster: &Cluster, source: &str, is_listed: bool) {
-    let what = format!("every node has the same to say of {source}: {is_listed}");
+    let what = format!("all nodes report {source} as banned={is_listed}");
     eventually(TOLD_MAX, &what, || {
         let apis = cluster.apis();
         let agree = apis.iter().all(|api| {
@@ -156,7 +156,7 @@ fn answering(last: u8, servers: &[SocketAddr]) -> usize {
         let uri = format!("sip:{}", server.ip());
         let request = writer.request("OPTIONS", &uri, "sip:writer@elsewhere.invalid");
         let sent = writer.socket.send_to(&request.bytes(), server);
-        sent.expect("loopback takes it");
+        sent.expect("datagram sent");
     }
     let (until, mut heard) = (Instant::now() + ANSWER, BTreeSet::new());
     let mut buffer = [0; 65_536];
@@ -173,7 +173,7 @@ fn is_held_back_everywhere(cluster: &Cluster, guesser: &Writer, elsewhere: Socke
     let (source, password) = (guesser.local().ip().to_string(), cluster.password("1001"));
     wait_listed(cluster, &source, true);
     let account = ("1001", &*password);
-    assert_eq!(guesser.log_in(elsewhere, account), 401, "with the password");
+    assert_eq!(guesser.log_in(elsewhere, account), 401, "even with the correct password");
     let listed = cluster.command_list(&["ban", "list"]);
     let own = listed.iter().find(|ban| ban["source"] == *source);
     assert_eq!(own.and_then(|ban| ban["hold"].as_str()), Some("account"));
@@ -188,14 +188,14 @@ fn is_held_back_everywhere(cluster: &Cluster, guesser: &Writer, elsewhere: Socke
         own.expect("every node holds an address")
     });
     let all_answer = || (answering(4, &one_each) == one_each.len()).then_some(());
-    eventually(DEADLINE, "every node answers", all_answer);
+    eventually(DEADLINE, "every node responds", all_answer);
     for (verb, is_heard) in [("add", false), ("lift", true)] {
         let (code, _, err) = cluster.command(&["ban", verb, "127.0.3.4"]);
         assert_eq!(code, 0, "{err}");
         if is_heard {
-            eventually(TOLD_MAX, "every node answers again", all_answer);
+            eventually(TOLD_MAX, "every node responds again", all_answer);
         } else {
-            eventually(TOLD_MAX, "no node answers", || (answering(4, &one_each) == 0).then_some(()));
+            eventually(TOLD_MAX, "no node responds", || (answering(4, &one_each) == 0).then_some(()));
         }
     }
 }
@@ -225,7 +225,7 @@ fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
     let name = file.display().to_string();
     for word in ["old", "new"] {
         let rows: String = (30_001..=30_020).map(|n| format!("{n},{word}-{n}\n")).collect();
-        std::fs::write(&file, format!("extension,password\n{rows}")).expect("a temporary folder");
+        std::fs::write(&file, format!("extension,password\n{rows}")).expect("writable directory");
         let (code, _, err) = cluster.command(&["extension", "import", &name]);
         assert_eq!(code, 0, "{err}");
     }
@@ -253,7 +253,7 @@ fn changed_password_holds_at_nodes_that_knew_the_old_one() {
     let (file, writer) = (cluster.site_folder().join("one.csv"), Writer::at(1));
     for word in ["old-30001", "new-30001"] {
         let rows = format!("extension,password\n30001,{word}\n");
-        std::fs::write(&file, rows).expect("a temporary folder");
+        std::fs::write(&file, rows).expect("writable directory");
         let (code, _, err) = cluster.command(&["extension", "import", &file.display().to_string()]);
         assert_eq!(code, 0, "{err}");
         wait_for_site(&cluster);
@@ -281,7 +281,7 @@ fn repeated_register_gets_the_same_challenge_and_counts_once() {
         let other = format!("sip:1002@{}", server.ip());
         writer.ask(server, &writer.request("REGISTER", &uri, &other));
     }
-    let told = eventually(DEADLINE, "the log tells of a phone that does not answer", || {
+    let told = eventually(DEADLINE, "the unanswered challenges are logged", || {
         let mut lines = cluster.log(cluster.holder(server)).into_iter();
         lines.find(|line| line["fields"]["code"] == "SW0311")
     });
@@ -317,9 +317,9 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
         }
     }
     let refused = cluster.command_list(&["cdr", "list"]);
-    assert_eq!(refused.len(), 0, "strangers leave no record: {refused:#?}");
+    assert_eq!(refused.len(), 0, "unauthenticated calls leave no CDR: {refused:#?}");
 
-    println!("an answer counts once, wherever it is sent and whatever for");
+    println!("a digest response is valid once, and cannot be replayed elsewhere");
     let password = cluster.password("1004");
     let (from, account) = (format!("sip:1004@{ip}"), ("1004", &*password));
     let elsewhere = cluster.sip().iter().copied();
@@ -344,22 +344,22 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
         assert_eq!(sent_again(&Writer::at(2), server, "INVITE", "7777"), 401);
         assert_eq!(sent_again(&writer, elsewhere, "INVITE", "7777"), 401);
         assert_eq!(sent_again(&writer, server, "REGISTER", "7777"), 401);
-        assert_eq!(sent_again(&writer, server, "INVITE", "7777"), 404, "old: {old}");
-        assert_eq!(sent_again(&writer, server, "INVITE", "7777"), 401, "old: {old}");
-        assert_eq!(sent_again(&writer, server, "INVITE", "7778"), 401, "old: {old}");
+        assert_eq!(sent_again(&writer, server, "INVITE", "7777"), 404, "legacy: {old}");
+        assert_eq!(sent_again(&writer, server, "INVITE", "7777"), 401, "legacy: {old}");
+        assert_eq!(sent_again(&writer, server, "INVITE", "7778"), 401, "legacy: {old}");
     }
 
-    println!("a guesser is slowed down and told of; the phone gets in all the same");
+    println!("password guessing is throttled and logged; the real phone still registers");
     let guesser = Writer::at(3);
     let login = |word: &str| guesser.log_in(server, ("1001", word));
     for n in 0..30 {
         assert_eq!(login(&format!("guess {n}")), 401);
     }
-    assert_eq!(login(&cluster.password("1001")), 401, "too late");
+    assert_eq!(login(&cluster.password("1001")), 401, "already banned");
     is_held_back_everywhere(&cluster, &guesser, elsewhere);
-    println!("one password for many accounts is noticed, and phones there go on");
+    println!("a password spray is detected; registered phones at that address keep working");
     tries_all_accounts(&cluster, server);
-    println!("old passwords are no guesses");
+    println!("stale passwords do not count as guesses");
     tries_old_passwords(&cluster, server);
     assert_eq!(phone.register(server, 600), Some(200));
     let api = cluster.api(cluster.holder(server));
@@ -373,7 +373,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
         };
         log.into_iter().filter(about).collect()
     };
-    let lines = eventually(DEADLINE, "the guesses are summed up", || {
+    let lines = eventually(DEADLINE, "the failed logins are aggregated in the log", || {
         Some(told()).filter(|lines| {
             let counts = lines.iter().filter_map(|line| line["fields"]["count"].as_u64());
             counts.max().is_some_and(|most| most > 1)
@@ -395,7 +395,7 @@ fn carrier_gets_through_among_calls_forged_in_its_name() {
     let forge_for_a_second = || {
         for _ in 0..20 {
             let sent = forger.socket.send_to(&call(&forger).bytes(), server);
-            sent.expect("loopback takes it");
+            sent.expect("datagram sent");
             std::thread::sleep(Duration::from_millis(50));
         }
     };
@@ -405,7 +405,7 @@ fn carrier_gets_through_among_calls_forged_in_its_name() {
         let mut codes = alarms.iter().map(|alarm| &alarm["code"]);
         codes.any(|code| code == "SW0653").then_some(())
     };
-    eventually(DEADLINE, "the forged calls are noticed", is_doubted);
+    eventually(DEADLINE, "the spoofed calls raise an alarm", is_doubted);
     let statuses = [(); 6].map(|()| {
         forge_for_a_second();
         carrier.status(server, &call(&carrier))
@@ -432,14 +432,14 @@ fn hidden_number_is_recorded_and_shown_to_no_phone() {
     let value = answer_to(&challenged, ("INVITE", &uri), ("1001", &password));
     let again = hidden(writer.request("INVITE", &uri, anonymous)).with("Authorization", value);
     let all = writer.socket.send_to(&again.bytes(), server);
-    all.expect("loopback takes it");
-    let rung = callee.incoming(0, DEADLINE).expect("the colleague is rung");
+    all.expect("datagram sent");
+    let rung = callee.incoming(0, DEADLINE).expect("the callee rings");
     let seen = String::from_utf8_lossy(&rung.peer_message().bytes()).into_owned();
     assert!(!seen.contains("1001"), "{seen}");
     assert!(seen.contains("anonymous.invalid"), "{seen}");
     rung.hang_up();
-    rung.wait(DEADLINE, |view| view.phase == Phase::Ended).expect("it ends");
-    eventually(DEADLINE, "the record has the number", || {
+    rung.wait(DEADLINE, |view| view.phase == Phase::Ended).expect("the call ends");
+    eventually(DEADLINE, "the CDR has the number", || {
         let records = cluster.any_api().cdrs()?;
         records.iter().any(|row| row["from"] == "1001").then_some(())
     });

@@ -173,9 +173,9 @@ fn totp_codes_work_once_and_guessing_is_throttled() {
         command
     };
     let code = oathtool("30 seconds");
-    let mut child = as_sue(&["login", &one, "--user", "sue"]).stdin(Stdio::piped()).spawn().expect("it starts");
-    writeln!(child.stdin.take().expect("a pipe"), "{PASSWORD}\n{code}").expect("it reads");
-    assert!(child.wait().expect("it exits").success());
+    let mut child = as_sue(&["login", &one, "--user", "sue"]).stdin(Stdio::piped()).spawn().expect("the CLI starts");
+    writeln!(child.stdin.take().expect("a pipe"), "{PASSWORD}\n{code}").expect("writable stdin");
+    assert!(child.wait().expect("the CLI exits").success());
     let (_, _, refusal) = programs::run(&mut as_sue(&["token", "list"]));
     assert!(refusal.contains("sue with role supervisor"), "{refusal}");
     stdout(&mut as_sue(&["logout"]));

@@ -30,8 +30,8 @@ fn thief(cluster: &Cluster, node: u64) -> Running {
     let server = *server.expect("every node holds an address");
     let password = cluster.password("1001");
     let login = authentication("1001", &password);
-    let seconds = u32::try_from(LOAD.as_secs()).expect("small");
-    let port = 5_090 + u16::try_from(node).expect("small");
+    let seconds = u32::try_from(LOAD.as_secs()).expect("fits in u32");
+    let port = 5_090 + u16::try_from(node).expect("fits in u16");
     Sipp::new("call_auth", address(&format!("127.0.0.{}:{port}", 60 + node)))
         .to(server, "0")
         .rows([format!("1001;{login};95550001")])
@@ -79,11 +79,11 @@ fn calls(log: &str) -> Vec<Seen> {
 fn start(limits: &str) -> Cluster {
     Cluster::start_with("trunk.toml", |folder| {
         let file = folder.join("trunk.toml");
-        let site = std::fs::read_to_string(&file).expect("the site is there");
+        let site = std::fs::read_to_string(&file).expect("readable site file");
         let range = "range = \"1001-1020\"\n";
         assert!(site.contains(range));
         let site = site.replace(range, &format!("{range}{limits}"));
-        std::fs::write(file, site).expect("a temporary folder");
+        std::fs::write(file, site).expect("writable site file");
     })
 }
 
@@ -95,15 +95,15 @@ fn an_answer_that_crosses_the_cancel_costs_a_minute() {
     let password = cluster.password("1001");
     let thief = Phone::at(address("127.0.0.61:5091"), "1001", &password, 700);
     let call = thief.call(cluster.service(0), "95550001");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the thief hears it ring");
-    let rings = carrier.incoming(0, DEADLINE).expect("it rings there");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the attacker gets ringback");
+    let rings = carrier.incoming(0, DEADLINE).expect("the carrier rings");
     call.hang_up();
-    let told = rings.ended(DEADLINE).expect("the carrier is told");
+    let told = rings.ended(DEADLINE).expect("the carrier's leg ends");
     assert!(told.answered.is_some() && told.ended_by_peer, "{told:?}");
-    let record = eventually(DEADLINE, "the call is over", || cluster.any_api().cdrs()?.pop());
+    let record = eventually(DEADLINE, "the CDR is written", || cluster.any_api().cdrs()?.pop());
     assert_eq!(record["disposition"], "abandoned", "{record:#}");
     let next = thief.call(cluster.service(0), "95550001");
-    let refused = next.ended(DEADLINE).expect("no minute is left");
+    let refused = next.ended(DEADLINE).expect("the daily quota is exhausted");
     assert_eq!(refused.status, Some(403));
 }
 
@@ -126,8 +126,8 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
         let mut alarms = alarms.iter().filter(told);
         alarms.any(|one| one.to_string().contains("1001")).then_some(())
     });
-    println!("told {} ms after the first call", began.elapsed().as_millis());
-    eventually(LOAD, "half of the calls are over", || {
+    println!("alarm raised {} ms after the first call", began.elapsed().as_millis());
+    eventually(LOAD, "half of the calls have ended", || {
         let calls = calls(&carrier.messages());
         let over = calls.iter().filter(|call| call.ended.is_some()).count();
         (over >= PER_HOUR / 2).then_some(())
@@ -137,17 +137,17 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
     println!("killed node {victim}, the leader");
     for (node, thief) in (1..).zip(thieves) {
         let counts = thief.wait();
-        println!("node {node}: {} calls tried", counts.created);
+        println!("node {node}: {} calls attempted", counts.created);
     }
     let calls = calls(&carrier.messages());
     let together = |at: f64| calls.iter().filter(|call| call.talks_at(at)).count();
     let beginnings = calls.iter().filter_map(|call| call.acknowledged);
     let most = beginnings.map(together).max();
-    println!("{} calls have reached the far end, {most:?} talked at once at the most", calls.len());
-    assert_eq!(most, Some(AT_ONCE), "never one more at once");
-    assert!(calls.len() <= PER_HOUR, "never one more within the hour");
+    println!("{} calls reached the far end, peak concurrency {most:?}", calls.len());
+    assert_eq!(most, Some(AT_ONCE), "the concurrent limit is reached but not exceeded");
+    assert!(calls.len() <= PER_HOUR, "the hourly limit is not exceeded");
     // A counted attempt may have been lost with its node before the INVITE was sent.
-    assert!(calls.len() >= PER_HOUR - AT_ONCE, "calls go on after the kill");
+    assert!(calls.len() >= PER_HOUR - AT_ONCE, "calls continue after the kill");
     let (code, out, err) = cluster.command(&["limit", "show", "1001"]);
     assert_eq!(code, 0, "{err}");
     println!("{out}");

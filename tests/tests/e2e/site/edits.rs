@@ -41,7 +41,7 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
     assert_eq!(create("x", &[]), [0; 6]);
     assert_eq!(create("y", &["--base", "7"]), [0, 1, 1, 1, 1, 1]);
     let stale = cluster.api(1).delete("/v1/site/objects/agent/a1?base=7");
-    assert_eq!(stale.expect("an answer").status, 409);
+    assert_eq!(stale.expect("a response").status, 409);
 
     let file = export.join("site.toml").display().to_string();
     let (code, _, err) = cluster.command(&["site", "apply", &file, "--base", "1"]);

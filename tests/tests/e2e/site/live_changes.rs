@@ -13,7 +13,7 @@ const TRUNK: &str = "\n[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:127.0.
 /// Applies `text` as the site file. Returns the command's stdout.
 fn apply(cluster: &Cluster, text: &str) -> String {
     let file = cluster.site_folder().join("corrected.toml");
-    std::fs::write(&file, text).expect("a temporary folder");
+    std::fs::write(&file, text).expect("writable directory");
     let file = file.display().to_string();
     let (code, out, err) = cluster.command(&["site", "apply", &file]);
     assert_eq!(code, 0, "{out}{err}");
@@ -36,7 +36,7 @@ fn phones_log_in_and_call_after_every_correction() {
     registers(&cluster, &first);
     registers(&cluster, &last);
     let text = std::fs::read_to_string(cluster.site_folder().join("basic.toml"));
-    let text = text.expect("copied at the start") + TRUNK;
+    let text = text.expect("readable site file") + TRUNK;
 
     let out = apply(&cluster, &text);
     assert!(out.contains("registered phones (1001, 1020)"), "{out}");
@@ -46,7 +46,7 @@ fn phones_log_in_and_call_after_every_correction() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
     let code = first.call(cluster.service(1), "*11");
-    assert!(code.answered(DEADLINE), "its calls are no calls of the trunk");
+    assert!(code.answered(DEADLINE), "the phone's calls are not treated as trunk calls");
 
     let text = text.replace("demo.invalid", "corrected.invalid");
     let out = apply(&cluster, &text);

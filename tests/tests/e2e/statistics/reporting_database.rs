@@ -119,7 +119,7 @@ fn repairs_the_database(cluster: &Cluster, server: &Databases) {
     let (code, _, error) = cluster.command(&["reporting", "rebuild", "--postgres"]);
     assert!(code == 1 && error.contains("--take-over"), "{error}");
     add(cluster, 1, "Eve");
-    eventually(DEADLINE, "all nodes refuse it", || {
+    eventually(DEADLINE, "all nodes refuse the foreign database", || {
         let copies = cluster.command_list(&["reporting", "status"]);
         (copies.iter().filter(|copy| copy["state"] == "failed").count() == 3).then_some(())
     });

@@ -44,7 +44,7 @@ fn after_three_calls() -> Cluster {
     let cluster = Cluster::start_with("customers.toml", extend_site);
     let (api, server) = (cluster.api(1), cluster.service(1));
     let customer = json!({"name": "王伟 <b>", "numbers": [CUSTOMER]});
-    assert_eq!(api.post("/v1/customers", &customer).expect("an answer").status, 200);
+    assert_eq!(api.post("/v1/customers", &customer).expect("a response").status, 200);
     let call_in = |state: &str| {
         eventually(DEADLINE, state, || {
             let call = api.list("/v1/calls")?.into_iter().find(|call| call["state"] == state)?;
@@ -54,7 +54,7 @@ fn after_three_calls() -> Cluster {
     let finished = |count: usize| eventually(DEADLINE, "the CDR", || (api.cdrs()?.len() == count).then_some(()));
     let town = Phone::at("127.0.0.71:5070".parse().expect("an address"), CUSTOMER, "", 620);
     let call = town.call(server, "4008");
-    eventually(DEADLINE, "the caller waits", || {
+    eventually(DEADLINE, "the caller is queued", || {
         (api.get("/v1/board").ok()?.json["total"]["waiting"] == 1).then_some(())
     });
     call.hang_up();
@@ -69,7 +69,7 @@ fn after_three_calls() -> Cluster {
     let call = town.call(server, "4008");
     let id = call_in("bridged");
     let outcome = json!({"id": "1", "type": "outcome", "call": id, "outcome": "order"});
-    let answer = api.post("/v1/commands", &outcome).expect("an answer");
+    let answer = api.post("/v1/commands", &outcome).expect("a response");
     assert!(answer.status < 300, "{}", answer.text);
     eventually(DEADLINE, "recorded audio", || {
         api.get(&format!("/v1/recordings/{id}")).ok()?.json["length_ms"].as_u64()
@@ -86,7 +86,7 @@ fn after_three_calls() -> Cluster {
 }
 
 fn page(api: &Api, path: &str) -> String {
-    let answer = api.get(path).expect("an answer");
+    let answer = api.get(path).expect("a response");
     assert_eq!(answer.status, 200, "{path}: {}", answer.text);
     answer.text.replace("&#x2f;", "/").replace("&amp;", "&")
 }
@@ -137,7 +137,7 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
         assert!(page(&admin, target).contains(&format!("Calls ({count})")), "{target}");
     }
     assert!(report.contains("<td>0.37</td>"), "one outbound minute");
-    assert!(!report.contains("20000010") && !report.contains('王'), "it names no caller");
+    assert!(!report.contains("20000010") && !report.contains('王'), "the report identifies no caller");
     assert!(!page(&reader, REPORT).contains("<td>0.37</td>"));
 
     let search = |api: &Api, text: &str| page(api, &format!("/reports/calls?language=en&search={text}"));
@@ -153,7 +153,7 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
     assert!(search(&sales, "").contains("Calls (0)"));
     assert!(!page(&sales, REPORT).contains("counted="));
     for (query, status) in [("queue=main", 404), ("period=yestreday", 400), ("period=400d", 400)] {
-        assert_eq!(sales.get(&format!("/reports?{query}")).expect("an answer").status, status);
+        assert_eq!(sales.get(&format!("/reports?{query}")).expect("a response").status, status);
     }
 
     let file = cluster.dir().join("report.html");

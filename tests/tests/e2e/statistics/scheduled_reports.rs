@@ -39,7 +39,7 @@ fn every_period_is_delivered_once_or_becomes_a_dead_letter() {
     let mut receive = || {
         let mail = inbox.recv_timeout(DEADLINE).expect("a report");
         let subject = mail.iter().find_map(|line| line.strip_prefix("Subject: ")).expect("a subject");
-        assert!(subjects.insert(subject.to_owned()), "{subject} came twice");
+        assert!(subjects.insert(subject.to_owned()), "{subject} was delivered twice");
         assert!(cluster.dir().join(format!("n1/data/reports/daily/{subject}.csv")).exists());
         subject.to_owned()
     };

@@ -43,7 +43,7 @@ fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
         let keys = [("SERVER", server), ("FROM", "pbx@example.com".to_owned())];
         keys.map(|(key, value)| (format!("STROWGER__MAIL__{key}"), value)).into()
     });
-    let mailbox = mailbox.expect("the mail server runs");
+    let mailbox = mailbox.expect("mail server started");
     await_output(&cluster, "alarm list", "target answer-fast breached");
     results_match_statistics_and_calls(&cluster);
     let findings = list(&cluster, "audit --findings");
@@ -132,6 +132,6 @@ fn hang_up_in_ivr(cluster: &Cluster, phone: &Phone, why: &str) {
     let call = phone.call(cluster.service(0), "4077");
     assert!(call.answered(DEADLINE));
     call.hang_up();
-    let cdr = eventually(DEADLINE, "its CDR", || Some(newest()).filter(|cdr| cdr["call"] != before["call"]));
+    let cdr = eventually(DEADLINE, "the CDR is written", || Some(newest()).filter(|cdr| cdr["call"] != before["call"]));
     await_output(cluster, &format!("why {}", text(&cdr, "call")), why);
 }

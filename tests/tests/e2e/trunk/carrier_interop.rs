@@ -15,7 +15,7 @@ use crate::failover::reinvite::answers;
 pub(crate) fn start(nodes: u8, trunks: &str) -> (Cluster, Phone) {
     let cluster = Cluster::sized_with(nodes, "carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
-        let site = std::fs::read_to_string(&path).expect("the site is there");
+        let site = std::fs::read_to_string(&path).expect("readable site file");
         let head = site.split("[[trunk]]").next().unwrap_or_default();
         let site = format!("{head}{trunks}\n[[route]]\nprefix = '0'\ntrunk = 'telco'\n");
         std::fs::write(path, site).expect("a temporary directory");
@@ -100,7 +100,7 @@ impl Server {
     }
 
     fn send(&self, message: &Message, to: SocketAddr) {
-        self.0.send_to(&message.bytes(), to).expect("loopback takes it");
+        self.0.send_to(&message.bytes(), to).expect("datagram sent");
     }
 }
 
@@ -167,8 +167,8 @@ fn accounts_at_one_carrier_stay_apart_and_invites_expire() {
     for (index, (trunk, user)) in [first, second, ("telco", "030555201")].into_iter().enumerate() {
         carrier.send(&carrier.invite(user).with("Expires", "2"), cluster.service(0));
         let call = phone.incoming(index, DEADLINE).expect("the phone rings");
-        call.ended(DEADLINE).expect("it stops ringing");
-        let record = eventually(DEADLINE, "there is a CDR", || cluster.any_api().cdrs()?.get(index).cloned());
+        call.ended(DEADLINE).expect("the phone stops ringing");
+        let record = eventually(DEADLINE, "the CDR is written", || cluster.any_api().cdrs()?.get(index).cloned());
         assert_eq!(record["trunk"], trunk, "{user}");
         assert_eq!(record["sip_status"], 487);
     }
@@ -202,7 +202,7 @@ fn lost_connection_registers_again_and_failures_name_their_cause() {
         let head = Vec::from_iter(head).join("\r\n") + "\r\n\r\n";
         let request = Message::parse(head.as_bytes()).expect("SIP");
         assert_eq!(request.method(), Some("REGISTER"));
-        stream.write_all(&response_to(&request, 200).bytes()).expect("it is connected");
+        stream.write_all(&response_to(&request, 200).bytes()).expect("the response is sent");
     }
     drop(listener);
     prints(&cluster, "trunk show telco", "cannot connect to 127.0.0.50:5070: connection refused");

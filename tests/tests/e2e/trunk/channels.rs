@@ -29,7 +29,7 @@ fn number(row: &Value, name: &str) -> u64 {
 
 /// Offers `rate` calls per second to one service address for `load`. Each admitted call lasts `talk_time`.
 fn callers(server: SocketAddr, port: u16, rate: u32, talk: Duration, load: Duration) -> Running {
-    let seconds = u32::try_from(load.as_secs()).expect("small");
+    let seconds = u32::try_from(load.as_secs()).expect("fits in u32");
     Sipp::new("trunk_call", SocketAddr::new(address("127.0.0.60:1").ip(), port))
         .to(server, "95550001")
         .rows((0..100).map(|n| format!("b{n:03};0")))
@@ -67,11 +67,11 @@ fn peak_at_the_far_end(log: &str) -> (usize, usize) {
 fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Duration) {
     let mut cluster = Cluster::start_with("trunk.toml", |folder| {
         let path = folder.join("trunk.toml");
-        let site = std::fs::read_to_string(&path).expect("the site is there");
+        let site = std::fs::read_to_string(&path).expect("readable site file");
         let wanted = format!("takeover = \"{takeover}\"");
         assert!(site.contains("takeover = \"address\""));
         let site = site.replace("takeover = \"address\"", &wanted);
-        std::fs::write(path, site).expect("a temporary folder");
+        std::fs::write(path, site).expect("writable site file");
     });
     let load = before + after;
     let carrier = Sipp::new("carrier", address("127.0.0.50:5070"))
@@ -79,8 +79,8 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
         .short_messages()
         .timeout(load + talk + Duration::from_secs(90))
         .start();
-    let carried = CHANNELS * 1_000 / u64::try_from(talk.as_millis()).expect("small");
-    let rate = u32::try_from((10 * carried).div_ceil(3)).expect("small");
+    let carried = CHANNELS * 1_000 / u64::try_from(talk.as_millis()).expect("fits in u64");
+    let rate = u32::try_from((10 * carried).div_ceil(3)).expect("fits in u32");
     let running: Vec<Running> = (1..=3u64)
         .zip(5081..)
         .map(|(node, port)| {
@@ -90,7 +90,7 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
             callers(server, port, rate, talk, load)
         })
         .collect();
-    println!("{} calls a second offered, {carried} can be carried", 3 * rate);
+    println!("offering {} calls/s against a capacity of {carried}", 3 * rate);
     let watch_until = Instant::now() + before;
     let mut highest = 0;
     while Instant::now() < watch_until {
@@ -99,10 +99,10 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-    let row = trunk(&cluster).expect("a node answers");
+    let row = trunk(&cluster).expect("a node responds");
     println!("before the kill: {row}");
     assert_eq!(highest, CHANNELS, "the trunk is full");
-    assert!(number(&row, "refused") > 0, "and more were offered");
+    assert!(number(&row, "refused") > 0, "excess calls were refused");
 
     let victim = cluster.leader();
     let killed_at = cluster.kill(victim);
@@ -124,9 +124,9 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
         releasing = releasing.max(number(&row, "releasing"));
         (declared && number(&row, "releasing") == 0).then(|| killed_at.elapsed())
     });
-    let recovered = recovered.expect("channels come back");
+    let recovered = recovered.expect("the channels are released");
     println!(
-        "channels of the dead node were free {} ms after the kill ({releasing} seen waiting)",
+        "the dead node's channels were released {} ms after the kill (up to {releasing} pending)",
         recovered.as_millis()
     );
     assert!(recovered <= RECOVERED, "{recovered:?}");
@@ -139,14 +139,14 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
     });
     for callers in running {
         let counts = callers.counts();
-        println!("callers: {} made, {} as they wished", counts.created, counts.successful);
+        println!("callers: {} created, {} successful", counts.created, counts.successful);
     }
-    let row = trunk(&cluster).expect("a node answers");
+    let row = trunk(&cluster).expect("a node responds");
     println!("at the end: {row}");
-    assert_eq!(number(&row, "peak"), CHANNELS, "never sixty-one in the log");
+    assert_eq!(number(&row, "peak"), CHANNELS, "the recorded peak equals the limit");
     let (peak, calls) = peak_at_the_far_end(&carrier.messages());
-    println!("the far end took {calls} calls, {peak} at once at the most");
-    assert_eq!(peak as u64, CHANNELS, "never sixty-one at the far end");
+    println!("the far end received {calls} calls, peak concurrency {peak}");
+    assert_eq!(peak as u64, CHANNELS, "the peak at the far end equals the limit");
     assert!(calls as u64 > CHANNELS);
     let (code, out, err) = cluster.command(&["trunk", "show", "peer"]);
     assert_eq!(code, 0, "{err}");

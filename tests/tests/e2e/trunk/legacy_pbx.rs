@@ -68,7 +68,7 @@ struct Page(String);
 impl Page {
     fn read() -> Self {
         let path = programs::repository().join("docs/operators/legacy-pbx.md");
-        let mut text = std::fs::read_to_string(path).expect("the page is there");
+        let mut text = std::fs::read_to_string(path).expect("readable page");
         for (there, here) in PLACES {
             text = text.replace(there, here);
         }
@@ -111,7 +111,7 @@ impl SiteFile<'_> {
 
     fn apply(&self) {
         let path = self.cluster.site_folder().join("beside.toml");
-        std::fs::write(&path, &self.text).expect("a temporary folder");
+        std::fs::write(&path, &self.text).expect("writable directory");
         self.command(&["site", "apply", &path.display().to_string()]);
     }
 
@@ -153,7 +153,7 @@ impl Talk {
         let before: Vec<usize> = phones.iter().map(|phone| phone.calls().len()).collect();
         let call = from.call(server, number);
         assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
-        let taken = eventually(DEADLINE, "it arrived at a phone", || {
+        let taken = eventually(DEADLINE, "a phone answers", || {
             let mut new = phones.iter().zip(&before);
             new.find_map(|(phone, before)| {
                 let call = phone.calls().into_iter().nth(*before)?;
@@ -181,7 +181,7 @@ impl Talk {
 
     fn end(self) {
         self.ends[0].0.hang_up();
-        self.ends[1].0.ended(DEADLINE).expect("the other end is told");
+        self.ends[1].0.ended(DEADLINE).expect("the callee is disconnected");
     }
 }
 
@@ -196,7 +196,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     let page = Page::read();
     let site = without_comments(page.block("toml", 0));
     let cluster = Cluster::start_with("beside.toml", |folder| {
-        std::fs::write(folder.join("beside.toml"), &site).expect("a temporary folder");
+        std::fs::write(folder.join("beside.toml"), &site).expect("writable directory");
     });
     let accounts = (1001..=1020).map(|number| {
         format!(
@@ -224,7 +224,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     Talk::begin(at(1001), old, "1101", &[&own[0]]).end();
     Talk::begin(&own[0], new, "1002", &[at(1002)]).end();
     Talk::begin(at(1003), old, "1004", &[at(1004)]).end();
-    println!("1001 called 1101, and 1101 called 1002: they heard each other.");
+    println!("1001 called 1101, and 1101 called 1002, with two-way audio.");
 
     let mut site = SiteFile { cluster: &cluster, text: site };
     site.add(page.block("toml", 1));
@@ -234,27 +234,27 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     let before = Talk::begin(&own[0], new, "1005", &[at(1005)]);
     let users = page.0.split("\n```\n").find(|part| part.starts_with("extension,"));
     let moved = cluster.site_folder().join("moved.csv");
-    std::fs::write(moved, users.expect("it is on the page")).expect("a temporary folder");
+    std::fs::write(moved, users.expect("the documented CSV")).expect("writable directory");
     site.add(page.block("toml", 2));
     site.apply();
     let waits = Talk::begin(at(1001), old, "1005", &[at(1005)]);
     assert!(waits.is_by_old());
     waits.end();
-    println!("Until its phone has the new server, it rings at the old exchange.");
+    println!("Until the phone registers with Strowger, it rings through the legacy PBX.");
     assert_eq!(at(1005).register(new, 600), Some(200));
     let here = Talk::begin(at(1001), old, "1005", &[at(1005)]);
     assert!(!here.is_by_old());
-    println!("Then 1001, at the old exchange, reaches it here.");
+    println!("Afterwards, 1001 on the legacy PBX reaches it through Strowger.");
     site.command(&["site", "rollback"]);
     let again = Talk::begin(at(1001), old, "1005", &[at(1005)]);
     assert!(again.is_by_old());
     [&before, &here].into_iter().for_each(Talk::goes_on);
-    println!("Back: it rings at the old exchange. Both calls from before went on.");
+    println!("Rollback: it rings through the legacy PBX. Both existing calls survived.");
     [before, here, again].into_iter().for_each(Talk::end);
     site.apply();
     assert_eq!(at(1005).register(new, 600), Some(200));
     Talk::begin(&own[1], new, "1005", &[at(1005)]).end();
-    println!("And over again, with the same password.");
+    println!("Migrated again, with the same password.");
 
     println!("\nThe first queue, 4000:");
     let agents = [at(1006), at(1007)];
@@ -269,7 +269,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
         });
     };
     answered(1);
-    println!("1011 was answered by an agent of the new queue, at a phone of the old exchange.");
+    println!("An agent of the new queue answered 1011 on a phone of the legacy PBX.");
     here.end();
     agents.iter().for_each(|agent| agent.set_policy(Policy::Ring));
     let rings = || {
@@ -277,7 +277,7 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
         calls.find(|call| call.view().phase == Phase::Ringing)
     };
     let waits = at(1012).call(old, "4000");
-    let offer = eventually(DEADLINE, "an agent is rung for the next caller", rings);
+    let offer = eventually(DEADLINE, "the next caller is offered to an agent", rings);
     site.command(&["site", "rollback"]);
     offer.answer();
     answered(2);
@@ -285,11 +285,11 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     Talk::begin(at(1013), old, "4000", &agents).end();
     answered(2);
     there.goes_on();
-    println!("Back: who waited in the new queue was answered there, the next one in the old queue.");
+    println!("Rollback: the waiting caller was answered in the new queue, the next one in the legacy queue.");
     waits.hang_up();
     there.end();
 
-    println!("\nThe carrier's line:");
+    println!("\nThe carrier trunk:");
     let outside = |from: usize| Talk::begin(at(from), old, "030123450", &[&line]);
     let asks = dialplan
         .replace("include => internal\n\n[from", &format!("{}include => internal\n\n[from", page.block("ini", 2)));
@@ -304,21 +304,21 @@ fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     let by_new = outside(1015);
     assert!(!by_new.is_by_old());
     let shown = by_new.ends[1].0.view().peer;
-    println!("1015 called outside over Strowger and was shown as {shown}.");
+    println!("1015 called the PSTN through Strowger with caller ID {shown}.");
     assert_eq!(shown, "+4930551015");
     let emergency = Talk::begin(at(1018), old, "112", &[&line]);
     assert!(!emergency.is_by_old());
     emergency.end();
-    println!("So was an emergency call.");
+    println!("An emergency call took the same route.");
     Talk::begin(&line, new, "+4930551016", &[at(1016)]).end();
-    println!("A customer called 1016, which is still at the old exchange.");
+    println!("A customer called 1016, which is still on the legacy PBX.");
     site.command(&["site", "rollback"]);
     let again = outside(1017);
     assert!(again.is_by_old());
     [&by_old, &by_new].into_iter().for_each(Talk::goes_on);
-    println!("Back: calls take the old exchange's line. Both calls from before went on.");
+    println!("Rollback: calls use the legacy PBX's trunk. Both existing calls survived.");
     [by_old, by_new, again].into_iter().for_each(Talk::end);
 
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
-    println!("\nOf the twenty phones only 1005 was touched. All of it took {} s.", began.elapsed().as_secs());
+    println!("\nOf the twenty phones, only 1005 was reconfigured. Total time: {} s.", began.elapsed().as_secs());
 }

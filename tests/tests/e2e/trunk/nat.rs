@@ -36,7 +36,7 @@ impl Forward {
         let open = |at: SocketAddr| {
             let socket = UdpSocket::bind(at).expect("the address is free");
             let timeout = socket.set_read_timeout(Some(Duration::from_millis(2)));
-            timeout.expect("a UDP socket takes a timeout");
+            timeout.expect("timeout set");
             socket
         };
         let (outside, inside) = (open(public), open((sender, 0).into()));
@@ -102,21 +102,21 @@ fn carrier_outside_knows_only_the_public_address() {
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     let answer = call.peer_message();
     assert_eq!(header(&answer, "Contact"), "<sip:127.0.0.99:5060>");
-    let audio = call.view().peer_audio.expect("described");
+    let audio = call.view().peer_audio.expect("an SDP media address");
     assert_eq!(audio.ip(), public(0).ip());
     call.hang_up();
-    let inner = phone.incoming(0, DEADLINE).expect("it was called");
-    assert!(inner.ended(DEADLINE).is_some(), "the BYE comes through");
+    let inner = phone.incoming(0, DEADLINE).expect("the phone rings");
+    assert!(inner.ended(DEADLINE).is_some(), "the BYE arrives");
 
     // An outbound call from the second service address.
     let server = cluster.service(1);
     let call = phone.call(server, "030123450");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    let inside = call.view().peer_audio.expect("described");
+    let inside = call.view().peer_audio.expect("an SDP media address");
     assert_eq!(inside.ip(), server.ip());
     let own = format!("<sip:{server}>");
     assert_eq!(header(&call.peer_message(), "Contact"), own);
-    let outer = far.incoming(1, DEADLINE).expect("it was called");
+    let outer = far.incoming(1, DEADLINE).expect("the carrier rings");
     let invite = outer.peer_message();
     let via = header(&invite, "Via");
     assert!(via.starts_with("SIP/2.0/UDP 127.0.0.99:5061;"), "{via}");
@@ -124,7 +124,7 @@ fn carrier_outside_knows_only_the_public_address() {
     assert!(header(&invite, "From").contains("@127.0.0.99>"));
     assert!(!invite.body.contains("127.0.0.2"), "{}", invite.body);
     assert!(!invite.body.contains("telephone-event"), "{}", invite.body);
-    let audio = outer.view().peer_audio.expect("described");
+    let audio = outer.view().peer_audio.expect("an SDP media address");
     assert_eq!(audio.ip(), public(0).ip());
     assert!(SECOND_PART.contains(&audio.port()), "{audio}");
 
@@ -136,16 +136,16 @@ fn carrier_outside_knows_only_the_public_address() {
         outer.audio().forget();
         eventually(DEADLINE, what, || (call.audio().hears(620) && outer.audio().hears(440)).then_some(()));
     };
-    both_hear("both hear each other");
+    both_hear("two-way audio");
     call.audio().dial("5");
-    eventually(DEADLINE, "the key arrives as tones", || hears(&outer, FIVE_HZ).then_some(()));
+    eventually(DEADLINE, "DTMF arrives in band", || hears(&outer, FIVE_HZ).then_some(()));
 
     // Failover is invisible to the far end.
     let victim = cluster.holder(server);
     cluster.kill(victim);
-    both_hear("both hear each other over another node");
+    both_hear("two-way audio after failover");
     assert_eq!(far.changes_seen(), 0);
     call.hang_up();
-    assert!(outer.ended(DEADLINE).is_some(), "the far end is told");
+    assert!(outer.ended(DEADLINE).is_some(), "the far end is disconnected");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

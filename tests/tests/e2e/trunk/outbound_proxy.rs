@@ -34,7 +34,7 @@ fn connect(from: &Phone, (server, number): (SocketAddr, &str), to: &Phone) -> [(
     let before = to.calls().len();
     let call = from.call(server, number);
     assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
-    [(call, to.tone_hz()), (to.incoming(before, DEADLINE).expect("it rang"), from.tone_hz())]
+    [(call, to.tone_hz()), (to.incoming(before, DEADLINE).expect("the callee rings"), from.tone_hz())]
 }
 
 fn talk_and_hang_up(ends: &[(Call, u32); 2], leaver: usize) {
@@ -54,7 +54,7 @@ fn calls_across_a_node_kill(transport: &str) {
     };
     let proxy = format!("outbound_proxy = 'sip:127.0.0.41;transport={transport}'\nqualify_s = 1\n");
     let (mut cluster, phone) = start(3, &(account("telco", "co1", "sip:telco.invalid") + &proxy));
-    let pjsip = std::fs::read_to_string(fixture("machines/registrar.conf")).expect("the repository has it");
+    let pjsip = std::fs::read_to_string(fixture("machines/registrar.conf")).expect("readable fixture");
     let files = [("pjsip.conf", pjsip), ("extensions.conf", DIALPLAN.to_owned()), ("queues.conf", String::new())];
     let _asterisk = Asterisk::start(asterisk, &files);
     let proxy = kamailio(&package, &cluster);
@@ -106,7 +106,7 @@ fn kamailio_decodes_hep_packets() {
     let collector = Kamailio::start_as_written(&package, &directory, ([127, 0, 0, 41], 9_060).into());
     for node in 1..=3 {
         cluster.kill(node);
-        let file = std::fs::read_to_string(cluster.node_file(node)).expect("the demo wrote it");
+        let file = std::fs::read_to_string(cluster.node_file(node)).expect("readable node file");
         let file = file.replace("hep = \"\"", "").replace("[log]", "[log]\nhep = '127.0.0.41'");
         std::fs::write(cluster.node_file(node), file).expect("a temporary directory");
     }

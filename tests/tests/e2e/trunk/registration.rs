@@ -39,10 +39,10 @@ fn gateway() -> SocketAddr {
 pub fn start(expires_s: u64, auth: &str) -> (Cluster, Carrier, Phone) {
     let cluster = Cluster::start_with("carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
-        let site = std::fs::read_to_string(&path).expect("the site is there");
+        let site = std::fs::read_to_string(&path).expect("readable site file");
         let usual = "auth = \"register\"";
         assert!(site.contains(usual));
-        std::fs::write(path, site.replace(usual, auth)).expect("a temporary folder");
+        std::fs::write(path, site.replace(usual, auth)).expect("writable site file");
     });
     let carrier = Carrier::start(address("127.0.0.50:5070"), ACCOUNT, expires_s);
     let place = address("127.0.0.65:0").ip();
@@ -66,7 +66,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
     assert_eq!(taken[0].from, "sip:co1@127.0.0.50");
     assert_eq!(taken[0].identity, "sip:+4930555401001@127.0.0.50");
     call.hang_up();
-    eventually(DEADLINE, "the carrier has a BYE that it accepts", || carrier.calls()[0].ended.then_some(()));
+    eventually(DEADLINE, "the carrier accepts the BYE", || carrier.calls()[0].ended.then_some(()));
     // The presented caller ID routes back to the extension.
     assert_eq!(carrier.call(border(), "+4930555401001", DEADLINE), Some(200));
 
@@ -78,7 +78,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
     // A changed password triggers a new registration as soon as the site is applied.
     carrier.set_password("neu");
     let folder = cluster.site_folder();
-    std::fs::write(folder.join("telco.secret"), "neu\n").expect("a temporary folder");
+    std::fs::write(folder.join("telco.secret"), "neu\n").expect("writable directory");
     let before = carrier.registered();
     let site = folder.join("carrier.toml");
     let apply = |site: &std::path::Path| {
@@ -86,11 +86,11 @@ fn registered_trunk_carries_calls_in_both_directions() {
         assert_eq!(code, 0, "{err}");
     };
     apply(&site);
-    eventually(DEADLINE, "it registers with the new password", || (carrier.registered() > before).then_some(()));
+    eventually(DEADLINE, "the trunk registers with the new password", || (carrier.registered() > before).then_some(()));
     // Removing the trunk from the site unregisters it.
-    let text = std::fs::read_to_string(&site).expect("it is there");
+    let text = std::fs::read_to_string(&site).expect("readable site file");
     let without = text.split("[[trunk]]").next().unwrap_or_default();
-    std::fs::write(&site, without).expect("a temporary folder");
+    std::fs::write(&site, without).expect("writable site file");
     apply(&site);
     eventually(DEADLINE, "the contact is removed", || carrier.contacts().is_empty().then_some(()));
     assert_eq!(carrier.wrong(), Vec::<String>::new());
@@ -109,17 +109,17 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     answers(&far);
     let talk = phone.call(registered, "030123450");
     assert!(talk.answered(DEADLINE), "{:?}", talk.view());
-    let taken = far.incoming(0, DEADLINE).expect("the carrier has the call");
+    let taken = far.incoming(0, DEADLINE).expect("the carrier receives the call");
     hears(&talk, 620, "the caller");
     hears(&taken, 440, "the carrier's customer");
 
-    println!("two talk over the trunk, and node {victim}, which has registered, is killed");
+    println!("killing the registering node {victim} during a trunk call");
     let before = carrier.registered();
     let killed_at = cluster.kill(victim);
     assert_eq!(carrier.call(border(), "1001", DEADLINE), Some(200));
     eventually(DEADLINE, "the next holder refreshes", || (carrier.registered() > before).then_some(()));
-    let next = phone.incoming(1, DEADLINE).expect("the call came to the phone");
-    let refreshed_at = carrier.registered_at().expect("just now");
+    let next = phone.incoming(1, DEADLINE).expect("the phone rings");
+    let refreshed_at = carrier.registered_at().expect("a registration time");
     let after = |at: Instant| at.saturating_duration_since(killed_at);
     for (what, at) in [("call", next.view().began), ("REGISTER", refreshed_at)] {
         latency::record(what, after(at), OUTAGE_MAX);
@@ -129,10 +129,10 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     for call in [&talk, &taken] {
         call.audio().forget();
     }
-    hears(&talk, 620, "the caller, over another node");
-    hears(&taken, 440, "the customer, over another node");
+    hears(&talk, 620, "the caller, after failover");
+    hears(&taken, 440, "the customer, after failover");
     talk.hang_up();
-    taken.ended(DEADLINE).expect("the carrier is told");
+    taken.ended(DEADLINE).expect("the carrier's leg ends");
     // The carrier is also authenticated by its IP address.
     let call = far.call(cluster.service(1), "+4930555401001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());

@@ -25,7 +25,7 @@ fn address(text: &str) -> SocketAddr {
 fn call(phone: &Phone, server: SocketAddr, carrier: &Carrier) -> Duration {
     let (before, begun) = (carrier.calls().len(), Instant::now());
     let call = phone.call(server, "030123450");
-    eventually(DEADLINE, "the carrier has the call", || (carrier.calls().len() > before).then_some(()));
+    eventually(DEADLINE, "the carrier receives the call", || (carrier.calls().len() > before).then_some(()));
     let took = begun.elapsed();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();
@@ -34,7 +34,7 @@ fn call(phone: &Phone, server: SocketAddr, carrier: &Carrier) -> Duration {
 
 /// Waits until every node has resolved the carrier to this address.
 fn is_called_at(cluster: &Cluster, address: &str) {
-    eventually(DEADLINE, &format!("every node knows {address}"), || {
+    eventually(DEADLINE, &format!("every node resolves {address}"), || {
         let mut all = cluster.apis().into_iter();
         let knows = all.all(|api| {
             let trunks = api.list("/v1/trunks").unwrap_or_default();
@@ -57,9 +57,9 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
         started = Some(names);
         vec![("STROWGER__NODE__NAME_SERVERS".to_owned(), variable)]
     });
-    let names = started.expect("the name server runs");
+    let names = started.expect("name server started");
     let carrier = Carrier::start(address("127.0.0.50:5070"), LOGIN, 300);
-    eventually(DEADLINE, "registered at the server that answers", || carrier.contacts().pop());
+    eventually(DEADLINE, "registered at the live server", || carrier.contacts().pop());
     // DNS fails from here on, and the cached results remain in use.
     is_called_at(&cluster, "127.0.0.50:5070/udp");
     names.be_broken(true);
@@ -68,9 +68,9 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     assert_eq!(phone.register(cluster.service(0), 300), Some(200));
     for index in 0..3 {
         let took = call(&phone, cluster.service(index), &carrier);
-        latency::record("the carrier has the call", took, PASSED_OVER);
+        latency::record("the carrier receives the call", took, PASSED_OVER);
     }
-    eventually(DEADLINE, "the nodes have asked in vain", || (names.questions() > before + 12).then_some(()));
+    eventually(DEADLINE, "the nodes have retried DNS", || (names.questions() > before + 12).then_some(()));
     call(&phone, cluster.service(0), &carrier);
     names.be_broken(false);
 
@@ -80,7 +80,7 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     let (code, out, err) = cluster.command(&["route", "test", "1001", "030123450"]);
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("127.0.0.50:5070/udp"), "{out}");
-    eventually(DEADLINE, "an alarm names the host that is nowhere", || {
+    eventually(DEADLINE, "an alarm names the unresolvable host", || {
         let (_, alarms, _) = cluster.command(&["alarm", "list"]);
         let is_told = alarms.contains("ghost.test") && alarms.contains("SW0632");
         is_told.then_some(())

@@ -119,13 +119,13 @@ impl Authority {
         let name = &mut params.distinguished_name;
         name.push(DnType::CommonName, address.to_string());
         let own = params.signed_by(&key, &self.issuer).expect("signed");
-        let folder = tempfile::tempdir().expect("a temporary folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let write = |name: &str, text: String| {
-            std::fs::write(folder.path().join(name), text).expect("a temporary folder");
+            std::fs::write(folder.path().join(name), text).expect("writable directory");
         };
         write("own.pem", own.pem());
         write("own.key", key.serialize_pem());
-        let trusted = std::fs::read_to_string(trusted).expect("the exchange has written it");
+        let trusted = std::fs::read_to_string(trusted).expect("readable cluster CA");
         write("exchange-ca.pem", trusted);
         folder
     }
@@ -144,13 +144,13 @@ impl Phones {
         call.audio().forget();
         hears(call, 620, what);
         eventually(DEADLINE, what, || (self.baresip.tenths_of(440) >= before + 10).then_some(()));
-        println!("  {what}: both hear each other");
+        println!("  {what}: two-way audio");
     }
 }
 
 /// Returns the only call, after asserting that its signalling and media are encrypted.
 fn secret_call(cluster: &Cluster) -> Value {
-    let call = eventually(DEADLINE, "this is the only call", || {
+    let call = eventually(DEADLINE, "exactly one call is live", || {
         let mut calls = cluster.any_api().list("/v1/calls")?;
         calls.pop().filter(|_| calls.is_empty())
     });
@@ -177,10 +177,10 @@ fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
     let authority = Authority::new();
     let mut cluster = Cluster::start_with("secure.toml", |folder| {
         let file = folder.join("secure.toml");
-        let site = std::fs::read_to_string(&file).expect("the site is there");
-        std::fs::write(file, site + more).expect("a temporary folder");
+        let site = std::fs::read_to_string(&file).expect("readable site file");
+        std::fs::write(file, site + more).expect("writable site file");
         let vouches = authority.certificate.pem();
-        std::fs::write(folder.join("peers.pem"), vouches).expect("a temporary folder");
+        std::fs::write(folder.join("peers.pem"), vouches).expect("writable directory");
     });
     let ours = cluster.dir().join("n1/data/ca.pem");
     let places = [ASTERISK, KAMAILIO].map(|address| authority.place(address, &ours));
@@ -213,7 +213,7 @@ fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
         let are_up = trunks.iter().all(|trunk| trunk["state"] == "up");
         (trunks.len() == 2 && are_up).then_some(())
     });
-    println!("Asterisk and Kamailio are up: each side has proved who it is");
+    println!("Asterisk and Kamailio are up and mutually authenticated");
     act(&mut cluster, phones);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
@@ -229,7 +229,7 @@ fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
     println!("2001 behind Asterisk calls 3001 behind Kamailio:");
     let call = phones.desk.call(asterisk, "3001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    phones.hear_each_other(&call, "at first");
+    phones.hear_each_other(&call, "after answer");
     secret_call(cluster);
     call.hang_up();
     let is_told = phones.baresip.wait_for("CALL_CLOSED", DEADLINE);
@@ -237,19 +237,19 @@ fn talk_and_kill(cluster: &mut Cluster, mut phones: Phones) {
 
     println!("3001 calls 2001:");
     phones.baresip.dial(&format!("sip:2001@{KAMAILIO}"));
-    let taken = phones.desk.incoming(1, DEADLINE).expect("it arrives there");
-    phones.hear_each_other(&taken, "at first");
-    let node = node_number(&secret_call(cluster)["node"]).expect("a node has it");
+    let taken = phones.desk.incoming(1, DEADLINE).expect("the desk phone rings");
+    phones.hear_each_other(&taken, "after answer");
+    let node = node_number(&secret_call(cluster)["node"]).expect("an owning node");
     cluster.kill(node);
-    println!("  node {node}, which has the call, is killed");
+    println!("  killed node {node}, which owned the call");
     phones.hear_each_other(&taken, "afterwards");
     phones.baresip.hang_up();
-    taken.ended(DEADLINE).expect("Asterisk is told, and its phone");
+    taken.ended(DEADLINE).expect("the BYE reaches the phone behind Asterisk");
 
-    println!("2001 calls 3001 by way of the next node:");
+    println!("2001 calls 3001 through a surviving node:");
     let call = phones.desk.call(asterisk, "3001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    phones.hear_each_other(&call, "at first");
+    phones.hear_each_other(&call, "after answer");
     secret_call(cluster);
     call.hang_up();
 }

@@ -22,12 +22,12 @@ fn talk(cluster: &Cluster, from: (&Phone, u32), number: &str, to: (&Phone, u32))
     let before = to.0.calls().len();
     let call = from.0.call(cluster.service(0), number);
     assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
-    let taken = to.0.incoming(before, DEADLINE).expect("it arrived there");
+    let taken = to.0.incoming(before, DEADLINE).expect("the far end rings");
     hears(&call, to.1, "the far end");
     hears(&taken, from.1, "the caller");
     let invite = taken.peer_message();
     call.hang_up();
-    taken.ended(DEADLINE).expect("the far end is told");
+    taken.ended(DEADLINE).expect("the far end is disconnected");
     let user = |uri: &str| {
         let user = uri.split("sip:").nth(1).and_then(|uri| uri.split('@').next());
         user.unwrap_or_default().to_owned()
@@ -51,10 +51,10 @@ fn calls_pass_from_one_trunk_to_the_other_and_back() {
     // The legacy PBX owns this number itself, and the carrier's callers may not dial out.
     for (phone, number, status) in [(old.0, "1006", 404), (telco.0, "030999999", 404)] {
         let refused = phone.call(cluster.service(1), number);
-        let view = refused.ended(DEADLINE).expect("it is refused");
+        let view = refused.ended(DEADLINE).expect("the call is rejected");
         assert_eq!(view.status, Some(status), "{number}");
     }
-    let records = eventually(DEADLINE, "the refused call has a record", || {
+    let records = eventually(DEADLINE, "the rejected call has a CDR", || {
         cluster.any_api().cdrs().filter(|records| records.len() > 2)
     });
     let mut dialled: Vec<_> = records.iter().map(|row| row["to"].clone()).collect();

@@ -84,8 +84,8 @@ fn serve(listener: TcpListener) -> Receiver<Vec<String>> {
 /// Adds the mailbox to the site, and returns the nodes' environment.
 fn configure(folder: &Path, mail_server: String) -> Vec<(String, String)> {
     let file = folder.join("basic.toml");
-    let text = std::fs::read_to_string(&file).expect("it was copied there");
-    std::fs::write(&file, text + SITE).expect("the folder is writable");
+    let text = std::fs::read_to_string(&file).expect("readable site file");
+    std::fs::write(&file, text + SITE).expect("writable site file");
     let from = "exchange@example.com".to_owned();
     vec![("STROWGER__MAIL__SERVER".to_owned(), mail_server), ("STROWGER__MAIL__FROM".to_owned(), from)]
 }
@@ -115,8 +115,8 @@ fn unreadable_audio_is_not_emailed_as_silence() {
     invert();
 
     // The audio is read only after the server's greeting.
-    let letters = serve(listener.expect("it is bound"));
-    eventually(DEADLINE, "the job reports the audio", || {
+    let letters = serve(listener.expect("a listener"));
+    eventually(DEADLINE, "the job reports unreadable audio", || {
         let jobs = cluster.any_api().list("/v1/jobs")?;
         jobs.into_iter().find(|job| job["error"].to_string().contains("unreadable"))
     });
@@ -155,7 +155,7 @@ fn a_saved_message_is_heard_though_a_node_dies() {
         let heard = call.audio().heard(Duration::from_millis(200));
         heard.iter().any(|sample| sample.unsigned_abs() > 2_000)
     });
-    assert!(words.is_some(), "nobody says that the message is saved");
+    assert!(words.is_some(), "no confirmation prompt was played");
     let leader = cluster.leader();
     cluster.kill(leader);
 
@@ -166,8 +166,8 @@ fn a_saved_message_is_heard_though_a_node_dies() {
     let heard = messages.wait(DEADLINE, |_| messages.audio().hears(VOICE_HZ));
     assert!(heard.is_some(), "{:?}", messages.audio().counts());
     messages.hang_up();
-    let letters = letters.expect("there is a mail server");
-    let letter = letters.recv_timeout(DEADLINE).expect("it comes by e-mail");
+    let letters = letters.expect("mail server started");
+    let letter = letters.recv_timeout(DEADLINE).expect("the voicemail is e-mailed");
     for wanted in ["To: anna@example.com", "Content-Type: audio/wav"] {
         assert!(letter.iter().any(|line| line == wanted), "{wanted}");
     }
@@ -180,9 +180,9 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     const PIN: &str = "90817263";
     let cluster = Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
-        let text = std::fs::read_to_string(&file).expect("it was copied there");
+        let text = std::fs::read_to_string(&file).expect("readable site file");
         let shared = "\n[[mailbox]]\nextension = \"1004\"\nmembers = [\"1003\"]\noperator = \"extension:1003\"\n";
-        std::fs::write(&file, text + shared).expect("the folder is writable");
+        std::fs::write(&file, text + shared).expect("writable site file");
     });
     let (server, local) = (cluster.service(0), IpAddr::from([127, 0, 0, 86]));
     let phone = |user: &str, hz| Phone::new(local, user, &cluster.password(user), hz);

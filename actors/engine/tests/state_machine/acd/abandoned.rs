@@ -48,7 +48,7 @@ fn customer_who_gives_up_twice_has_one_row_until_somebody_talks() {
     world.agent_answers(again);
     world.advance(5_000);
     world.leaves(again);
-    assert_eq!(listed(&world), both[..1], "bob has talked with 1005");
+    assert_eq!(listed(&world), both[..1], "bob has reached 1005");
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn talk_for_one_client_company_reaches_nobody_for_another() {
     world.agent_answers(again);
     world.advance(5_000);
     world.leaves(again);
-    assert_eq!(listed(&world), [once], "zeta still has to call");
+    assert_eq!(listed(&world), [once], "zeta's row remains");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn call_to_the_customer_counts_only_when_it_is_answered() {
 fn caller_who_gave_up_is_put_among_the_callbacks_once() {
     let mut site = site();
     let sales = site.queues.get_mut(&QueueName::from("sales"));
-    sales.expect("the site has it").treatment.callback = None;
+    sales.expect("the queue exists").treatment.callback = None;
     let mut world = World::with_site(site);
     let caller = gives_up(&mut world, CUSTOMER, "4008");
     let wish = Action::CallBack { caller };
@@ -102,7 +102,7 @@ fn caller_who_gave_up_is_put_among_the_callbacks_once() {
     let queue = world.state(|state| state.callbacks[&caller].queue.clone());
     assert_eq!(queue, QueueName::from("support"));
     assert!(matches!(refusal(&world.act(wish)), Rejection::Conflict(_)));
-    assert_eq!(listed(&world).len(), 1, "nobody has talked yet");
+    assert_eq!(listed(&world).len(), 1, "the caller has not been reached yet");
 
     let elsewhere = gives_up(&mut world, "1006", "4009");
     let wish = Action::CallBack { caller: elsewhere };

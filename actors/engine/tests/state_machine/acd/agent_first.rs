@@ -24,7 +24,7 @@ fn agent_first() -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
     let rule = spec.and_then(|spec| spec.treatment.callback.as_mut());
-    rule.expect("it calls back").first = CallbackOrder::Agent;
+    rule.expect("callbacks are enabled").first = CallbackOrder::Agent;
     site
 }
 
@@ -41,7 +41,7 @@ fn world() -> (World, CallId) {
 
 fn press(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a DTMF digit");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.word(call), "over");
@@ -59,9 +59,9 @@ fn stands(world: &World, origin: CallId) -> Option<CallbackRow> {
 
 /// The callback's current call, ringing an agent or dialling the customer.
 fn own(world: &World, origin: CallId) -> CallId {
-    let row = stands(world, origin).expect("the callback stands");
+    let row = stands(world, origin).expect("the callback exists");
     let call = row.state.call();
-    call.unwrap_or_else(|| panic!("nothing is under way: {row:?}"))
+    call.unwrap_or_else(|| panic!("no call in progress: {row:?}"))
 }
 
 /// The call offered to bob, and bob's leg.
@@ -101,9 +101,9 @@ fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
     world.answers(call, leg);
     assert_eq!(world.agent("bob"), AgentState::Talking);
     assert_eq!(world.seen[&call].legs[&leg].audio, Audio::Ringing);
-    let row = stands(&world, origin).expect("it stands until the customer answers");
+    let row = stands(&world, origin).expect("the callback remains until the customer answers");
     assert_eq!((row.attempts, row.state.as_str()), (1, "dialling"));
-    assert_eq!(world.figure("support").entered, 1, "only the call that took it");
+    assert_eq!(world.figure("support").entered, 1, "only the original call");
     world.advance(4_000);
     let customer = world.leg_at(call, DESK);
     world.answers(call, customer);
@@ -125,7 +125,7 @@ fn the_agent_answers_then_the_customer_and_both_talk_at_once() {
     let own = world.agent_figure("bob");
     assert_eq!((own.answered, own.offers, own.missed), (1, 1, 0));
     world.advance(3_600_000);
-    assert_eq!(world.cdrs().len(), 2, "nobody is dialled again");
+    assert_eq!(world.cdrs().len(), 2, "no further dialling");
 }
 
 #[test]
@@ -144,13 +144,13 @@ fn a_missed_offer_goes_to_the_next_agent_and_is_no_attempt() {
     assert_ne!(first, second);
     assert_eq!(world.agent_figure("amy").missed, 1);
     assert_eq!(attempts_recorded(&world, origin), 0);
-    let row = stands(&world, origin).expect("it stands");
+    let row = stands(&world, origin).expect("the callback exists");
     assert_eq!(row.attempts, 0);
     // Bob declines; amy is offered it again only after both have missed it.
     world.ends(second, leg, Cause::BUSY);
     assert_eq!(stands(&world, origin).map(|row| row.state), Some(CallbackState::Waiting));
     world.advance(4_999);
-    assert_eq!(world.agent("amy"), AgentState::Offered, "her five seconds are over");
+    assert_eq!(world.agent("amy"), AgentState::Offered, "her five-second delay has elapsed");
     let prefix = own(&world, origin).0.to_be_bytes();
     let why = world.copy.rows.scan(Table::Explanation, &prefix, None, 9);
     assert_eq!(why.len(), 1, "each offer is explained");
@@ -166,7 +166,7 @@ fn agent_declines_a_callback_at_the_screen() {
     assert_eq!(world.act(Action::Decline { call, agent }), Reply::Done);
     world.run();
     assert_eq!(world.word(call), "over");
-    let row = stands(&world, origin).expect("it stands");
+    let row = stands(&world, origin).expect("the callback exists");
     assert_eq!((row.state, row.attempts), (CallbackState::Waiting, 0));
     assert_eq!(world.agent_figure("bob").missed, 1);
 }
@@ -215,7 +215,7 @@ fn an_unreached_customer_frees_the_agent_and_is_tried_again() {
         // This time the customer does not answer.
         world.advance(60_000);
         assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
-        assert!(stands(&world, origin).is_none(), "two were allowed");
+        assert!(stands(&world, origin).is_none(), "both attempts are used");
         assert_eq!(attempts_recorded(&world, origin), 2);
         assert_eq!(world.agent("bob"), AgentState::Ready);
         assert_eq!(world.figure("support").answered, 0);
@@ -247,7 +247,7 @@ fn an_agent_who_hangs_up_first_takes_the_call_from_the_customer() {
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert!(!world.is_live(call), "{customer} has ended too");
     let cdr = world.cdr(call);
-    assert_eq!(cdr.calling_and_called(), ("4008", "1005"), "the exchange has called");
+    assert_eq!(cdr.calling_and_called(), ("4008", "1005"), "the PBX placed the call");
     assert!(!cdr.is_abandoned());
     assert_eq!(world.agent("bob"), AgentState::Ready);
     assert_eq!(stands(&world, origin).map(|row| row.attempts), Some(1));
@@ -477,7 +477,7 @@ fn an_agent_hears_the_announcement_while_the_customer_rings() {
     let mut site = agent_first();
     let told = BlobId([8; 32]);
     let spec = site.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the site has it").agent_announcement = Some(told);
+    spec.expect("the queue exists").agent_announcement = Some(told);
     assert_eq!(world.apply_site(site, 1), Reply::Site { version: 2 });
     works(&mut world, "bob");
     let (call, leg) = asked(&world, origin);

@@ -20,7 +20,7 @@ const GREETING: BlobId = BlobId([1; 32]);
 fn told() -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the site has it").agent_announcement = Some(SALES);
+    spec.expect("the queue exists").agent_announcement = Some(SALES);
     site
 }
 
@@ -78,12 +78,12 @@ fn an_agent_hears_the_announcement_before_both_are_bridged() {
     let mut world = at_work(told(), &["amy"]);
     let (row, caller, far, mut seen) = bridged(&mut world);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far }));
-    assert!(row.answered_at.is_some(), "answered counts from the commit");
+    assert!(row.answered_at.is_some(), "the call counts as answered from the commit");
     assert_eq!(whisper_to_play(&row, &seen), Some(SALES));
     let whisper = (far, Audio::Whisper(SALES));
     let wanted = std::slice::from_ref(&whisper);
     assert_eq!(heard(&row, &seen), wanted, "the caller hears music");
-    seen.legs.get_mut(&far).expect("it is up").audio = whisper.1;
+    seen.legs.get_mut(&far).expect("the leg is up").audio = whisper.1;
     assert_eq!(heard(&row, &seen), []);
 
     // The caller's greeting continues, followed by music.
@@ -97,8 +97,8 @@ fn an_agent_hears_the_announcement_before_both_are_bridged() {
     );
     seen.greeted = true;
 
-    seen.legs.get_mut(&far).expect("it is up").announced = true;
-    assert_eq!(heard(&row, &seen), [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))], "both at once");
+    seen.legs.get_mut(&far).expect("the leg is up").announced = true;
+    assert_eq!(heard(&row, &seen), [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))], "both legs are bridged together");
 }
 
 #[test]
@@ -124,18 +124,18 @@ fn without_an_announcement_an_answer_bridges_at_once() {
     seen.greeted = false;
     assert_eq!(whisper_to_play(&row, &seen), None);
     let both = [(caller, Audio::Bridge(far)), (far, Audio::Bridge(caller))];
-    assert_eq!(heard(&row, &seen), both, "even in the greeting");
+    assert_eq!(heard(&row, &seen), both, "even during the greeting");
 }
 
 #[test]
 fn an_agent_who_holds_hears_the_announcement_after_resuming() {
     let mut world = at_work(told(), &["amy"]);
     let (row, caller, far, mut seen) = bridged(&mut world);
-    seen.legs.get_mut(&far).expect("it is up").audio = Audio::Whisper(SALES);
+    seen.legs.get_mut(&far).expect("the leg is up").audio = Audio::Whisper(SALES);
     world.observe(row.id, vec![held(far, true)]);
     let row = world.row(row.id);
     assert_eq!(heard(&row, &seen), [(far, Audio::Silence)]);
-    seen.legs.get_mut(&far).expect("it is up").audio = Audio::Silence;
+    seen.legs.get_mut(&far).expect("the leg is up").audio = Audio::Silence;
     world.observe(row.id, vec![held(far, false)]);
     let row = world.row(row.id);
     assert_eq!(heard(&row, &seen), [(far, Audio::Whisper(SALES))]);
@@ -154,7 +154,7 @@ fn a_caller_who_leaves_during_the_announcement_ends_the_call() {
     assert!(!world.is_live(row.id));
     let cdr = world.cdr(row.id);
     assert_eq!(cdr.disposition, Disposition::Answered);
-    assert_eq!(cdr.talk_ms, 2_000, "talk counts from the answer");
+    assert_eq!(cdr.talk_ms, 2_000, "talk time counts from the answer");
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
     assert!(cdr.legs.iter().any(|leg| leg.id == far));
 }
@@ -174,7 +174,7 @@ fn a_caller_left_during_the_announcement_gets_the_next_agent() {
         let (id, order) = (row.id, row.visit.as_ref().map(|visit| visit.order));
         let behind = world.call("anonymous", "4008");
         world.advance(1_000);
-        assert_eq!(world.figure("support").answered, 0, "nobody has been heard");
+        assert_eq!(world.figure("support").answered, 0, "not counted until the whisper ends");
         world.sign_in("bob");
         assert_eq!(world.offered_to(behind).as_deref(), Some("bob"));
         world.sign_in("cat");
@@ -198,7 +198,7 @@ fn a_caller_left_during_the_announcement_gets_the_next_agent() {
         assert_eq!(cdr.disposition, Disposition::Answered);
         assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(1_000), 3_000));
         let figure = world.figure("support");
-        assert_eq!((figure.entered, figure.answered), (2, 1), "each caller once");
+        assert_eq!((figure.entered, figure.answered), (2, 1), "each caller is counted once");
         assert_eq!(world.agent_figure("amy").answered, 0);
     }
 }
@@ -208,12 +208,12 @@ fn a_caller_returned_by_an_agent_leaves_after_the_longest_wait() {
     let mut site = told();
     let spec = site.queues.get_mut(&QueueName::from("support"));
     let sales = Target::Queue(QueueName::from("sales"));
-    spec.expect("the site has it").treatment.max_wait = Some((5_000, sales));
+    spec.expect("the queue exists").treatment.max_wait = Some((5_000, sales));
     let mut world = at_work(site, &["amy"]);
     world.whispers_last = true;
     let (row, _, far, _) = bridged(&mut world);
     world.advance(6_000);
-    assert!(world.row(row.id).exits.is_empty(), "an agent is there");
+    assert!(world.row(row.id).exits.is_empty(), "an agent has answered");
     world.ends(row.id, far, Cause::NORMAL);
     world.advance(1);
     assert_eq!(world.row(row.id).exits.len(), 1);
@@ -236,7 +236,7 @@ fn nothing_is_wrapped_up_after_a_bye_that_crossed_the_answer() {
     assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 0));
     assert_eq!(world.figure("support").answered, 1, "an answer is final");
     assert_eq!(world.agent("amy"), AgentState::Ready);
-    assert_eq!(idle_since(&world), before, "her turn is as it was");
+    assert_eq!(idle_since(&world), before, "her idle time is unchanged");
 }
 
 #[test]
@@ -305,7 +305,7 @@ fn an_answer_after_the_caller_has_left_is_not_counted() {
     assert_eq!(world.word(call), "clearing");
     world.ends(call, leg, Cause::NORMAL);
     assert!(!world.is_live(call));
-    assert_eq!(world.offered_to(next).as_deref(), Some("amy"), "at once");
+    assert_eq!(world.offered_to(next).as_deref(), Some("amy"), "offered immediately");
     let _ = world.cdr(call);
     let row = world.state(|state| state.agents[&agent_key("amy")].clone());
     assert_eq!((row.missed, row.calls, row.talk_ms), (0, 0, 0));
@@ -313,14 +313,14 @@ fn an_answer_after_the_caller_has_left_is_not_counted() {
     assert_eq!((figure.missed, figure.answered), (0, 0));
     let ended = world.events().into_iter();
     let ended = ended.filter(|event| event.kind == "call.ended");
-    assert_eq!(ended.count(), 1, "its end is told once");
+    assert_eq!(ended.count(), 1, "call.ended is emitted once");
 }
 
 #[test]
 fn an_agent_who_answers_second_is_free_when_that_leg_is_over() {
     let mut all = site();
     let spec = all.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the site has it").strategy = Strategy::RingAll;
+    spec.expect("the queue exists").strategy = Strategy::RingAll;
     let mut world = crossing(all, &["amy", "bob"], &["1002"]);
     let call = world.call("anonymous", "4008");
     assert_eq!(world.offered_to_all(call).len(), 2);
@@ -342,7 +342,7 @@ fn an_agent_who_answers_second_is_free_when_that_leg_is_over() {
 fn the_record_does_not_wait_for_a_late_answer_notice() {
     let mut all = site();
     let spec = all.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the site has it").strategy = Strategy::RingAll;
+    spec.expect("the queue exists").strategy = Strategy::RingAll;
     let mut world = crossing(all, &["amy", "bob"], &["1002"]);
     let call = world.call("anonymous", "4008");
     let amy = world.leg_at(call, "sip:1001@desk");
@@ -353,7 +353,7 @@ fn the_record_does_not_wait_for_a_late_answer_notice() {
     assert_eq!(cdr.disposition, Disposition::Answered);
     assert_eq!(cdr.talk_ms, 500);
     assert!(world.is_live(call));
-    assert_eq!(world.agent("amy"), AgentState::WrapUp, "she is done");
+    assert_eq!(world.agent("amy"), AgentState::WrapUp, "amy's leg has ended");
     // Hanging up a call that is over changes nothing.
     assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
     // The call times out if its owner never reports.
@@ -363,7 +363,7 @@ fn the_record_does_not_wait_for_a_late_answer_notice() {
     let mut kept = world.cdr(call);
     // Wrap-up time is appended when wrap-up ends.
     kept.counted.truncate(cdr.counted.len());
-    assert_eq!(kept, cdr, "the rest of the record stays as it was");
+    assert_eq!(kept, cdr, "the rest of the CDR is unchanged");
 }
 
 #[test]
@@ -381,7 +381,7 @@ fn node_death_during_a_late_answer_notice_leaves_one_record() {
         let mut rows = state.orphaned_legs.values();
         rows.find(|row| row.call == call).map(|row| row.checkpoint.is_some())
     });
-    assert_eq!(orphaned_leg, Some(true), "a survivor ends her leg");
+    assert_eq!(orphaned_leg, Some(true), "a surviving node ends her leg");
 }
 
 #[test]
@@ -427,7 +427,7 @@ fn nobody_is_rung_for_a_caller_whose_end_is_being_committed() {
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     let leg = world.far_leg(call);
     let seen = world.seen[&call].legs.get(&leg).map(|leg| leg.phase);
-    assert_eq!(seen, None, "bob's phone stays silent");
+    assert_eq!(seen, None, "bob's phone does not ring");
     world.leaves(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);
     assert_eq!(world.agent_figure("bob").missed, 0);

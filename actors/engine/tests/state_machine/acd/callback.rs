@@ -16,7 +16,7 @@ use crate::site::{address, site, tenant};
 
 fn site_with(change: impl FnOnce(&mut Callback)) -> Site {
     let mut rule = Callback {
-        key: DtmfDigit::parse('1').expect("a key"),
+        key: DtmfDigit::parse('1').expect("a DTMF digit"),
         after_ms: 5_000,
         attempts: 2,
         pause_ms: 60_000,
@@ -28,7 +28,7 @@ fn site_with(change: impl FnOnce(&mut Callback)) -> Site {
     change(&mut rule);
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the site has it").treatment.callback = Some(rule);
+    spec.expect("the queue exists").treatment.callback = Some(rule);
     site
 }
 
@@ -38,7 +38,7 @@ pub fn world() -> World {
 
 pub fn press(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a DTMF digit");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
 }
@@ -74,12 +74,12 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
     let origin = taken(&mut world, "1005");
     assert_eq!(world.figure("support").callback_taken, 1);
     bob_works(&mut world);
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     assert_eq!((world.word(call), world.agent("bob")), ("dialling".into(), AgentState::Offered));
     let leg = world.leg_at(call, "sip:1005@desk");
     let shown = world.state(|state| {
         let row = &state.calls[&call];
-        let role = &row.leg(leg).expect("it was just found").role;
+        let role = &row.leg(leg).expect("the leg exists").role;
         state.presented_caller_id(row, role).number
     });
     assert_eq!(shown, "4008", "the customer sees the dialled number");
@@ -95,7 +95,7 @@ fn a_callback_is_dialled_in_its_turn_and_served_like_a_caller() {
     assert_eq!(cdr.callback, Some(origin));
     assert!(world.state(|state| state.callbacks.is_empty()));
     world.advance(3_600_000);
-    assert_eq!(world.cdrs().len(), 2, "nobody is dialled again");
+    assert_eq!(world.cdrs().len(), 2, "no further dialling");
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn a_customer_called_back_has_tier_and_offer() {
         press(&mut world, call);
         bob_works(&mut world);
         let attempt = world.state(|state| state.callbacks[&call].state.call());
-        let call = world.row(attempt.expect("bob is free for it"));
+        let call = world.row(attempt.expect("bob is available"));
         let known = (call.tier.as_deref(), call.summary.strategy.as_deref());
         assert_eq!(known, (Some("gold"), Some("all")), "{first:?}");
     }
@@ -141,7 +141,7 @@ fn the_key_works_neither_too_early_nor_without_a_proved_number() {
     press(&mut world, claimed);
     press(&mut world, outside);
     assert_eq!(world.word(claimed), "queued");
-    assert_eq!(world.word(outside), "queued", "that shows no number");
+    assert_eq!(world.word(outside), "queued", "the call has no caller ID");
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn earlier_callers_are_served_first_and_later_ones_after() {
     world.agent_answers(first);
     world.leaves(first);
     world.advance(10_000);
-    let call = attempt(&world, origin).expect("its turn comes before the last caller's");
+    let call = attempt(&world, origin).expect("the callback precedes the last caller");
     assert_eq!(world.offered_to(last), None);
     let leg = world.leg_at(call, "sip:1006@desk");
     world.answers(call, leg);
@@ -187,10 +187,10 @@ fn an_unreached_customer_is_tried_again_and_then_given_up() {
     let call = attempt(&world, origin).expect("the second attempt");
     world.advance(60_000);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert!(world.state(|state| state.callbacks.is_empty()), "two were allowed");
+    assert!(world.state(|state| state.callbacks.is_empty()), "both attempts are used");
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     let attempts = world.cdrs().into_iter().filter(|cdr| cdr.callback == Some(origin));
-    assert_eq!(attempts.count(), 2, "one record per attempt");
+    assert_eq!(attempts.count(), 2, "one CDR per attempt");
     world.advance(3_600_000);
     assert_eq!(world.cdrs().len(), 3);
 }
@@ -201,7 +201,7 @@ fn node_death_while_dialling_costs_one_attempt() {
     world.register("1005", "desk", 36_000);
     let origin = taken(&mut world, "1005");
     bob_works(&mut world);
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.reconcile();
@@ -211,7 +211,7 @@ fn node_death_while_dialling_costs_one_attempt() {
     assert_eq!(restored.state.read().check_invariants(), Vec::<String>::new());
     assert_eq!(*restored.state.read().callbacks, world.state(|state| state.callbacks.clone()));
     world.advance(60_000);
-    let again = attempt(&world, origin).expect("a survivor tries again");
+    let again = attempt(&world, origin).expect("a surviving node retries");
     assert_ne!(world.row(again).owner, owner);
 }
 
@@ -221,7 +221,7 @@ fn an_agent_who_signs_out_is_not_offered_the_dialled_customer() {
     world.register("1005", "desk", 36_000);
     let origin = taken(&mut world, "1005");
     bob_works(&mut world);
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     world.act(Action::SignOut { agent: "bob".into() });
     let leg = world.leg_at(call, "sip:1005@desk");
     world.answers(call, leg);
@@ -291,7 +291,7 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
     let index = CallbackIndex::from_rows(rows.values());
     let queue = (tenant(), QueueName::from("support"));
     let begun = std::time::Instant::now();
-    let line = index.waiting_line(&queue).expect("many wait");
+    let line = index.waiting_line(&queue).expect("callbacks are waiting");
     let now = strowger_model::time::TimeMs(60_000);
     for later in 0..100_000 {
         let claim =
@@ -299,7 +299,7 @@ fn a_place_among_thousands_of_callbacks_is_found_at_once() {
         assert_eq!(line.count_ahead(0, &claim, now), 10_000);
     }
     let each = begun.elapsed() / 100_000;
-    assert!(each.as_micros() < 50, "{each:?} for one place");
+    assert!(each.as_micros() < 50, "{each:?} per lookup");
 }
 
 #[test]
@@ -308,7 +308,7 @@ fn callbacks_are_suspended_with_their_queue() {
     let origin = taken(&mut world, "1005");
     let mut without = site();
     let spec = without.queues.get_mut(&QueueName::from("support"));
-    spec.expect("the site has it").treatment.callback = None;
+    spec.expect("the queue exists").treatment.callback = None;
     world.apply_site(without, 1);
     assert!(world.state(|state| state.callbacks.contains_key(&origin)));
     bob_works(&mut world);
@@ -370,7 +370,7 @@ fn a_customer_whom_we_had_called_is_called_back() {
     crate::pbx::transfer::refer(&mut world, origin, own, "4008");
     world.advance(6_000);
     let leg = world.row(origin).caller().expect("the customer waits").id;
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a DTMF digit");
     world.observe(origin, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     bob_works(&mut world);
@@ -427,7 +427,7 @@ fn an_external_customer_takes_one_channel_of_a_trunk() {
     let in_use = |world: &World| world.state(|state| state.channels_in_use(&trunk));
     assert_eq!(in_use(&world), 0);
     bob_works(&mut world);
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:13800138000@127.0.0.80:5080");
     assert_eq!(in_use(&world), 1);
     world.answers(call, leg);
@@ -460,7 +460,7 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     assert!(matches!(refusal(&foreign), Rejection::NotFound(_)));
     // Dialling: the phone stops ringing, the agent is free.
     bob_works(&mut world);
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     assert_eq!(world.act(withdraw(origin)), Reply::Done);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
@@ -485,7 +485,7 @@ fn an_answer_after_the_cancellation_leads_nowhere() {
     world.register("1005", "desk", 36_000);
     let origin = taken(&mut world, "1005");
     bob_works(&mut world);
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:1005@desk");
     // The cancellation and the answer may commit in either order.
     world.act(Action::Withdraw { callback: origin });
@@ -494,7 +494,7 @@ fn an_answer_after_the_cancellation_leads_nowhere() {
     assert_eq!(world.figure("support").answered, 0);
 
     let origin = taken(&mut world, "1005");
-    let call = attempt(&world, origin).expect("bob is free for it");
+    let call = attempt(&world, origin).expect("bob is available");
     let leg = world.leg_at(call, "sip:1005@desk");
     world.answers(call, leg);
     let late = world.act(Action::Withdraw { callback: origin });
@@ -531,7 +531,7 @@ fn a_customer_who_calls_while_being_dialled_is_served_once() {
     world.register("1005", "desk", 36_000);
     let origin = taken(&mut world, "1005");
     bob_works(&mut world);
-    let dialled = attempt(&world, origin).expect("bob is free for it");
+    let dialled = attempt(&world, origin).expect("bob is available");
     let again = world.call("1005", "4008");
     assert_eq!(world.word(dialled), "over");
     assert_eq!(world.cdr(dialled).disposition, Disposition::NoAnswer);
@@ -575,7 +575,7 @@ fn nobody_takes_up_a_callback_by_claiming_a_number() {
 fn a_customer_sent_on_from_a_full_queue_keeps_the_callback() {
     let mut full = site_with(|_| {});
     let spec = full.queues.get_mut(&QueueName::from("support"));
-    let treatment = &mut spec.expect("the site has it").treatment;
+    let treatment = &mut spec.expect("the queue exists").treatment;
     treatment.max_length = Some((1, Target::Queue(QueueName::from("sales"))));
     let mut world = World::with_site(full);
     let origin = taken(&mut world, "1005");

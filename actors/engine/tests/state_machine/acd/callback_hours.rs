@@ -29,7 +29,7 @@ fn office() -> Site {
     site.hours.insert(HoursName::from("office"), spec);
     let spec = site.queues.get_mut(&QueueName::from("support"));
     let rule = spec.and_then(|spec| spec.treatment.callback.as_mut());
-    rule.expect("it calls back").hours = Some(HoursName::from("office"));
+    rule.expect("callbacks are enabled").hours = Some(HoursName::from("office"));
     site
 }
 
@@ -63,7 +63,7 @@ fn world() -> World {
 fn taken(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("a DTMF digit");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.word(call), "over");
@@ -93,7 +93,7 @@ fn a_callback_that_waits_for_its_hours_holds_up_nobody() {
     let later = world.call("1006", "4008");
     assert_eq!(world.offered_to(later).as_deref(), Some("eve"));
     let place = world.state(|state| state.queue_position(&state.calls[&later]));
-    assert_eq!(place, Some(1), "nobody is served before this caller");
+    assert_eq!(place, Some(1), "this caller is first in line");
     world.agent_answers(later);
     world.leaves(later);
     world.advance(HOUR - 1 - (world.now - BEGIN));
@@ -112,14 +112,14 @@ fn a_pause_that_ends_after_closing_lasts_until_the_next_opening() {
     world.sign_in("eve");
     world.advance(4 * HOUR - 10_000);
     let left = world.state(|state| state.callbacks.contains_key(&origin));
-    assert!(!left, "both attempts were made while it was open");
+    assert!(!left, "both attempts were made during opening hours");
 
     let origin = taken(&mut world, "1090");
     let row = world.state(|state| state.callbacks[&origin].clone());
     assert!(matches!(row.state, CallbackState::Resting { .. }), "{row:?}");
     world.phones.insert("sip:door@127.0.0.90".into(), Phone::Rings);
     world.advance(40_000);
-    assert_eq!(doing(&world, origin), "waiting", "its pause ended after closing");
+    assert_eq!(doing(&world, origin), "waiting", "the retry delay ended after closing");
     assert_eq!(world.agent("eve"), AgentState::Ready);
     world.advance(DAY + HOUR - (world.now - BEGIN));
     assert_eq!(doing(&world, origin), "dialling");
@@ -134,7 +134,7 @@ fn a_customer_being_dialled_when_it_closes_is_not_hung_up_on() {
     assert_eq!(doing(&world, origin), "dialling");
     world.advance(2_000);
     let call = world.state(|state| state.callbacks[&origin].state.call());
-    let call = call.expect("it is dialled");
+    let call = call.expect("an attempt in progress");
     let leg = world.leg_at(call, "sip:door@127.0.0.90");
     world.answers(call, leg);
     assert_eq!(world.offered_to(call).as_deref(), Some("eve"));
@@ -152,7 +152,7 @@ fn opening_and_closing_by_hand_holds_for_callbacks_at_once() {
     say(&mut world, Some(false), 2 * HOUR);
     let origin = taken(&mut world, "1090");
     world.advance(2 * HOUR - 1);
-    assert_eq!(doing(&world, origin), "waiting", "it would be open");
+    assert_eq!(doing(&world, origin), "waiting", "the override takes precedence over the schedule");
     world.advance(1);
     assert_eq!(doing(&world, origin), "dialling");
 }
@@ -173,8 +173,8 @@ fn callback_hours_outlive_a_restart_and_change_with_the_site() {
     }
     assert_eq!(restarted.words(), world.copy.words());
     let call = world.state(|state| state.callbacks[&origin].state.call());
-    let leg = world.leg_at(call.expect("it is dialled"), "sip:door@127.0.0.90");
-    world.ends(call.expect("it is dialled"), leg, strowger_model::call::Cause::BUSY);
+    let leg = world.leg_at(call.expect("an attempt in progress"), "sip:door@127.0.0.90");
+    world.ends(call.expect("an attempt in progress"), leg, strowger_model::call::Cause::BUSY);
     // The next site version has no callback hours, so dialling is always allowed.
     let mut always = site();
     always.hours.clear();

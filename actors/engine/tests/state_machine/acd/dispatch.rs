@@ -34,7 +34,7 @@ fn centre(names: &[&str], with: impl FnOnce(&mut Site)) -> World {
 }
 
 fn queue<'s>(site: &'s mut Site, name: &str) -> &'s mut QueueSpec {
-    site.queues.get_mut(&QueueName::from(name)).expect("in the site")
+    site.queues.get_mut(&QueueName::from(name)).expect("the queue exists")
 }
 
 fn support(site: &mut Site) -> &mut QueueSpec {
@@ -46,7 +46,7 @@ fn agent(name: &str) -> AgentId {
 }
 
 fn skill(site: &mut Site, name: &str, levels: &[(&str, u8)]) {
-    let spec = site.agents.get_mut(&agent(name)).expect("in the site");
+    let spec = site.agents.get_mut(&agent(name)).expect("the agent exists");
     let levels = levels.iter().map(|(skill, level)| (SkillName::from(*skill), *level));
     spec.skills = levels.collect();
 }
@@ -76,7 +76,7 @@ fn explanations(world: &World, call: CallId) -> Vec<RoutingExplanation> {
     let key = call.0.to_be_bytes();
     let rows = world.copy.rows.scan(Table::Explanation, &key, None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
-    rows.map(|row| row.expect("of this version")).collect()
+    rows.map(|row| row.expect("a decodable row")).collect()
 }
 
 /// Serves callers in sequence with the given talk times. Returns the agents who answered.
@@ -181,11 +181,11 @@ fn ring_all_offers_to_everybody_and_the_first_answer_wins() {
     assert_eq!(world.agent("a"), AgentState::Ready);
     assert_eq!(world.agent("b"), AgentState::Talking);
     let missed = world.state(|state| state.agents.values().map(|agent| agent.missed).sum::<u32>());
-    assert_eq!(missed, 0, "a slower agent has missed nothing");
+    assert_eq!(missed, 0, "losing the race is not a missed offer");
     let calls = world.state(|state| state.agents[&agent_key("a")].calls);
     assert_eq!(calls, 0);
     let why = explanations(&world, call);
-    assert_eq!(why.len(), 1, "one choice");
+    assert_eq!(why.len(), 1, "one routing decision");
     assert_eq!(why[0].winners, names.map(AgentId::from));
 }
 
@@ -229,7 +229,7 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
         for (name, queues, team, levels) in
             [("b", "sales", None, &[("lang", 1)][..]), ("c", "other", Some("night"), &[])]
         {
-            let spec = site.agents.get_mut(&agent(name)).expect("in the site");
+            let spec = site.agents.get_mut(&agent(name)).expect("the agent exists");
             spec.queues = [QueueName::from(queues)].into();
             spec.team = team.map(TeamName::from);
             skill(site, name, levels);
@@ -249,7 +249,7 @@ fn each_step_lets_more_agents_serve_and_is_an_event() {
     world.advance(20_000);
     assert_eq!(offered(&world), [None, None, some("c")]);
     let told: Vec<_> = world.events().into_iter().filter(|e| e.kind == "call.relaxed").collect();
-    assert_eq!(told.len(), 3 + 2 + 1, "each caller who still waits, at each step");
+    assert_eq!(told.len(), 3 + 2 + 1, "one event per waiting caller and step");
     let steps: Vec<u32> = calls.iter().map(|call| explanations(&world, *call)[0].step).collect();
     assert_eq!(steps, [1, 2, 3]);
 }
@@ -262,7 +262,7 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
         queue(site, "sales").slope = 3;
         queue(site, "sales").wrap_ms = 0;
         let both = ["support", "sales"].map(QueueName::from);
-        site.agents.get_mut(&agent("a")).expect("in the site").queues = both.into();
+        site.agents.get_mut(&agent("a")).expect("the agent exists").queues = both.into();
     });
     world.act(Action::Pause { agent: agent("a"), reason: "coffee".into() });
     let sales = world.call("1002", "4009");
@@ -277,7 +277,7 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
         world.run();
         let mut all = [sales, support, vip].into_iter();
         let call = all.find(|call| world.is_live(*call) && world.offered_to(*call).is_some());
-        let call = call.expect("somebody is offered");
+        let call = call.expect("a call is offered");
         world.act(Action::Pause { agent: agent("a"), reason: "coffee".into() });
         world.agent_answers(call);
         world.leaves(call);
@@ -291,14 +291,14 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
     world.act(weigh(other, 100_000));
     world.advance(600_000);
     let aged = next(&mut world);
-    assert_eq!(aged, sales, "nobody who came later goes first any more");
+    assert_eq!(aged, sales, "an aged caller can no longer be overtaken");
 }
 
 #[test]
 fn a_caller_nobody_can_serve_holds_up_nobody() {
     let mut world = centre(&["a", "b"], |site| {
         support(site).skills = rule("lang");
-        let spec = site.agents.get_mut(&agent("b")).expect("in the site");
+        let spec = site.agents.get_mut(&agent("b")).expect("the agent exists");
         spec.queues = [QueueName::from("sales")].into();
     });
     let stuck = world.call("anonymous", "4008");
@@ -318,7 +318,7 @@ fn as_many_as_can_be_are_served_by_one_entry() {
     });
     let calls: Vec<CallId> = (0..12).map(|_| world.call("anonymous", "4008")).collect();
     let entry = world.index;
-    world.apply_site(closed.expect("made"), 1);
+    world.apply_site(closed.expect("the site was captured"), 1);
     assert_eq!(world.index, entry + 1);
     let offered: Vec<Option<String>> = calls.iter().map(|call| world.offered_to(*call)).collect();
     assert!(offered[..9].iter().all(Option::is_some), "{offered:?}");
@@ -358,7 +358,7 @@ fn a_caller_waits_for_one_agent_and_then_for_any() {
     world.advance(9_999);
     assert_eq!(world.offered_to(call), None);
     world.advance(1);
-    assert_eq!(world.offered_to(call).as_deref(), Some("a"), "by time");
+    assert_eq!(world.offered_to(call).as_deref(), Some("a"), "after the timeout");
     let (mut world, _, call) = begin();
     let reason = "coffee".to_string();
     let agent = agent("b");
@@ -383,7 +383,7 @@ fn nobody_waits_for_an_agent_who_may_no_longer_serve() {
     world.advance(10_000);
     world.leaves(talks);
     world.act(Action::Ready { agent: agent("a") });
-    assert_eq!(world.offered_to(call), None, "a does not speak it");
+    assert_eq!(world.offered_to(call), None, "a lacks the skill");
     world.leaves(other);
     world.act(Action::Ready { agent: agent("b") });
     assert_eq!(world.offered_to(call).as_deref(), Some("b"));
@@ -399,7 +399,7 @@ fn nobody_waits_for_an_agent_who_cannot_come() {
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "signed out");
     world.sign_in("a");
     let reply = prefer(&mut world, call, "a");
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "nothing is granted");
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "the reservation is refused");
     let gone = CallId::from_parts(1, 9);
     let reply = prefer(&mut world, gone, "a");
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
@@ -418,7 +418,7 @@ fn an_agent_who_missed_a_caller_is_skipped_while_others_work() {
     assert_eq!(world.offered_to(call), None);
     assert_eq!(world.agent("b"), AgentState::Ready);
     world.act(Action::SignOut { agent: agent("a") });
-    assert_eq!(world.offered_to(call).as_deref(), Some("b"), "nobody else is left");
+    assert_eq!(world.offered_to(call).as_deref(), Some("b"), "no other agent is signed in");
 }
 
 fn pauses() -> Vec<PauseSpec> {
@@ -448,10 +448,10 @@ fn a_pause_needs_a_listed_reason_and_may_last_too_long() {
     world.advance(1);
     assert_eq!(overdue(&world), (1, true));
     world.advance(30_000);
-    assert_eq!(world.agent("a"), AgentState::Paused, "and stays so");
+    assert_eq!(world.agent("a"), AgentState::Paused, "an overdue pause continues");
     assert_eq!(world.act(pause("training")), Reply::Done);
     world.advance(600_000);
-    assert_eq!(overdue(&world), (1, false), "another reason, another limit");
+    assert_eq!(overdue(&world), (1, false), "each reason has its own limit");
     world.act(Action::Ready { agent: agent("a") });
     let row = world.state(|state| state.agents[&agent_key("a")].clone());
     assert_eq!(row.times[AgentState::Paused.slot()], 690_000);
@@ -523,7 +523,7 @@ fn route_wait_ends_by_command_or_timeout() {
 fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     let mut world = World::with_site({
         let mut site = site();
-        let spec = site.agents.get_mut(&agent("bob")).expect("in the site");
+        let spec = site.agents.get_mut(&agent("bob")).expect("the agent exists");
         spec.wrap_ms = Some(30_000);
         site
     });
@@ -543,7 +543,7 @@ fn wrap_up_is_the_agents_own_and_grows_by_action_and_by_phone() {
     world.call("1002", "*15");
     world.advance(10_000 + 5_000 + limits::WRAP_EXTENSION_MS - 1);
     let waiting = world.call("anonymous", "4008");
-    assert_eq!(world.offered_to(waiting), None, "no change of the site ends it");
+    assert_eq!(world.offered_to(waiting), None, "a configuration change does not end wrap-up");
     world.advance(1);
     assert_eq!(world.offered_to(waiting).as_deref(), Some("bob"));
     world.agent_answers(waiting);
@@ -609,7 +609,7 @@ fn each_assignment_is_explained_for_ever_and_in_few_bytes() {
 #[test]
 fn all_devices_of_an_agent_ring() {
     let mut world = centre(&["a"], |site| {
-        let spec = site.agents.get_mut(&agent("a")).expect("in the site");
+        let spec = site.agents.get_mut(&agent("a")).expect("the agent exists");
         spec.devices = vec!["sip:mobile@127.0.0.92".into()];
     });
     let call = world.call("anonymous", "4008");
@@ -632,5 +632,5 @@ fn a_score_is_given_to_waiting_callers_only_and_within_bounds() {
     let given = world.row(call).visit.map(|visit| visit.priority);
     assert_eq!(given, Some(limits::PRIORITY_MAX));
     let reply = world.propose(Command::Act { id: String::new(), tenant: "elsewhere".into(), action: weigh(call, 1) });
-    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "another's call");
+    assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "another tenant's call");
 }

@@ -41,11 +41,11 @@ fn days() -> Vec<Day> {
         day("10 agents, lognormal", 10, 88.0, lognormal, None, 1),
         day("10 agents, exponential", 10, 88.0, exponential, None, 1),
         day("30 agents, lognormal", 30, 88.0, lognormal, None, 1),
-        day("30 agents, even", 30, 88.0, even, None, 1),
-        day("10 agents, callers leave", 10, 130.0, lognormal, tired, 1),
-        day("30 agents, callers leave", 30, 130.0, exponential, tired, 1),
+        day("30 agents, low variance", 30, 88.0, even, None, 1),
+        day("10 agents, abandonment", 10, 130.0, lognormal, tired, 1),
+        day("30 agents, abandonment", 30, 130.0, exponential, tired, 1),
         day("10 agents, two queues", 10, 88.0, lognormal, None, 2),
-        day("20 agents, three queues, callers leave", 20, 130.0, lognormal, tired, 3),
+        day("20 agents, three queues, abandonment", 20, 130.0, lognormal, tired, 3),
     ]
 }
 
@@ -106,15 +106,14 @@ fn bias(told: &[Told]) -> f64 {
 
 /// Simulates all days. The median error may be at most `day_error_max` per day, and 25% overall.
 fn rehearse(seed: u64, callers: usize, each_max: f64) {
-    println!("seed {seed}: median of |told - waited| / waited, of callers who waited 15 s or more");
+    println!("seed {seed}: median of |estimated - actual| / actual, for callers who waited 15 s or more");
     let mut all = Vec::new();
     for day in days() {
         let told = play(seed, &day, callers);
         let near: Vec<Told> = told.iter().filter(|one| one.place <= 3).cloned().collect();
         let far: Vec<Told> = told.iter().filter(|one| one.place > 3).cloned().collect();
         println!(
-            "  {:<40} {:>4.0} % of {:>4} callers who waited {:>5.0} s in the middle (places 1 to 3 \
-             {:>3.0} % of {}, beyond {:>3.0} %), told/true {:.2}",
+            "  {:<40} {:>4.0} % of {:>4} callers, median wait {:>5.0} s (positions 1 to 3 {:>3.0} % of {}, beyond {:>3.0} %), estimated/actual {:.2}",
             day.name,
             median_error(&told) * 100.0,
             told.len(),
@@ -129,8 +128,8 @@ fn rehearse(seed: u64, callers: usize, each_max: f64) {
         all.extend(told);
     }
     let error = median_error(&all);
-    println!("  all: {:.1} % of {} callers, told/true {:.2}", error * 100.0, all.len(), bias(&all));
-    assert!(all.len() > callers, "callers waited");
+    println!("  all: {:.1} % of {} callers, estimated/actual {:.2}", error * 100.0, all.len(), bias(&all));
+    assert!(all.len() > callers, "too few callers waited");
     assert!(error <= 0.25, "seed {seed}: the median error is {:.1} %", error * 100.0);
 }
 

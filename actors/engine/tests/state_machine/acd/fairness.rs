@@ -144,7 +144,7 @@ impl Books {
                 self.offer(*call, &offered);
             }
         }
-        assert!(!passed || self.free().is_empty(), "a caller waits beside a free agent");
+        assert!(!passed || self.free().is_empty(), "a caller is waiting while an agent is free");
     }
 
     fn offer(&mut self, call: CallId, offered: &BTreeSet<AgentId>) {
@@ -171,7 +171,7 @@ impl Books {
         }
         self.offers += 1;
         for agent in offered {
-            let book = self.all.get_mut(agent).expect("one of the centre");
+            let book = self.all.get_mut(agent).expect("a known agent");
             book.doing = Doing::Offered(call);
             book.last_offer = self.offers;
         }
@@ -234,7 +234,7 @@ fn every_strategy_holds_its_order(assigned: usize, seed: u64) {
                 assert!(off.abs() < 5.0, "seed {seed}: {agent} {drawn} times, not {mean:.0}");
             }
         }
-        assert!(choices > assigned / 4, "there was something to choose");
+        assert!(choices > assigned / 4, "too few assignments had several eligible agents");
     }
 }
 

@@ -107,7 +107,7 @@ fn caller_never_hears_a_whisper() {
     assert!(world.row(call).listeners.is_empty());
     hangs_up(&mut world, call, caller);
     let cdr = world.cdr(call);
-    assert_eq!(cdr.legs.len(), 2, "the record names no listener");
+    assert_eq!(cdr.legs.len(), 2, "the CDR omits the monitor leg");
     assert!(cdr.segments.iter().all(|one| one.party != LegRole::Supervisor("1006".into())));
 }
 
@@ -153,7 +153,7 @@ fn supervisor_stays_when_the_caller_is_passed_on() {
     assert_eq!(hears(&world, call, caller), mix([third]));
     assert_eq!(hears(&world, call, own), mix([caller, third]));
     hangs_up(&mut world, call, third);
-    assert!(!world.is_live(call), "it ends with the talk");
+    assert!(!world.is_live(call), "monitoring ends with the conversation");
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn listener_follows_the_agent_into_a_joined_call() {
             world.run();
         }
         connect(&mut world, (call, called), (consult, asks));
-        assert!(!world.is_live(consult), "the agent talks on elsewhere");
+        assert!(!world.is_live(consult), "the agent's leg moved to the other call");
         let own = world.leg_at(call, SUPERVISOR);
         if !is_up {
             world.answers(call, own);
@@ -179,7 +179,7 @@ fn listener_follows_the_agent_into_a_joined_call() {
         assert_eq!(hears(&world, call, agent), mix([caller, own]));
         assert_eq!(hears(&world, call, caller), mix([agent]));
         hangs_up(&mut world, call, caller);
-        assert!(!world.is_live(call), "it ends with the talk");
+        assert!(!world.is_live(call), "monitoring ends with the conversation");
     }
 }
 
@@ -213,7 +213,7 @@ fn listening_depends_on_the_token_that_was_used_last() {
     let given = give(&mut world, admin, listen(call, MonitorMode::Whispers));
     assert_eq!(given, Reply::Done);
     let token = world.state(|state| state.tokens.values().map(|row| row.id).next());
-    let token = token.expect("just made");
+    let token = token.expect("a token");
     world.propose(Command::TokenRevoke { token });
     world.run();
     assert_eq!(world.row(call).listeners.len(), 1);
@@ -234,14 +234,14 @@ fn listening_ends_with_its_token_and_the_trail_says_so() {
     let since = TimeMs(world.now);
     world.advance(5_000);
     let token = world.state(|state| state.tokens.values().map(|row| row.id).next());
-    let token = token.expect("just made");
+    let token = token.expect("a token");
     world.propose(Command::TokenRevoke { token });
     world.run();
     all_talk(&world, call, &[caller, amy]);
     assert!(world.row(call).listeners.is_empty());
     let trail = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
-    let (_, last) = trail.last().expect("there are entries");
-    let last: AuditRow = decode_row(last).expect("an entry of this version");
+    let (_, last) = trail.last().expect("an audit entry");
+    let last: AuditRow = decode_row(last).expect("a valid audit row");
     assert_eq!(last.by, token.to_string());
     assert_eq!(last.what, "call listen ended");
     let on = format!("{call} at 1006 since {since}, with amy");
@@ -284,11 +284,11 @@ fn phone_says_so_in_every_talk_and_no_longer_than_that() {
     let (call, caller, _) = talk(&mut world, "1001", "05550");
     assert_eq!(shown(&world, call, caller, None), None);
     let own = listens(&mut world, call, MonitorMode::Hears);
-    let told = shown(&world, call, caller, None).expect("somebody listens");
+    let told = shown(&world, call, caller, None).expect("the monitoring indicator");
     assert_eq!((&*told.before, &*told.shown.number), ("Monitored: ", "05550"));
     hangs_up(&mut world, call, own);
     assert_eq!(shown(&world, call, caller, None), None);
-    let plain = shown(&world, call, caller, Some(&told)).expect("the words have to go");
+    let plain = shown(&world, call, caller, Some(&told)).expect("an update that clears the prefix");
     assert_eq!((&*plain.before, &*plain.shown.number), ("", "05550"));
     // Three-way conference.
     let mut world = World::at_work(&["amy"]);
@@ -320,7 +320,7 @@ fn supervisor_of_a_queue_hears_no_talk_outside_it() {
     refer(&mut world, call, amy, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
     world.answers(call, third);
-    assert!(world.row(call).listeners.is_empty(), "the call has left");
+    assert!(world.row(call).listeners.is_empty(), "the call has left the queue");
     let again = act_for(&mut world, "support", listen(call, MonitorMode::Hears));
     assert_eq!(refusal(&again), &Rejection::Conflict(why));
 }

@@ -82,7 +82,7 @@ fn a_queue_without_callback_settings_calls_back_and_retries() {
     let mut world = World::with_site(site.clone());
     start(&mut world, None);
     let call = world.call("+4930555001", "4008");
-    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a key"));
+    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a DTMF digit"));
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::CallbackTaken);

@@ -130,9 +130,9 @@ fn a_refused_offer_is_missed_and_a_failed_phone_rests() {
     let leg = world.far_leg(call);
     world.ends(call, leg, Cause::BUSY);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(world.offered_to(call), None, "bob has just refused this caller");
+    assert_eq!(world.offered_to(call), None, "bob has just declined this call");
     let missed = world.state(|state| state.agents[&agent_key("bob")].missed);
-    assert_eq!(missed, 1, "a failed phone is not the agent's fault");
+    assert_eq!(missed, 1, "a phone failure is not a missed offer");
 }
 
 #[test]
@@ -294,7 +294,7 @@ fn a_pause_in_a_dialled_call_begins_after_it() {
         world.leaves(call);
         assert_eq!(shown(&world), (AgentState::Paused, false), "{by_phone}");
         world.call("1002", "1005");
-        assert_eq!(shown(&world), (AgentState::Paused, false), "it goes on");
+        assert_eq!(shown(&world), (AgentState::Paused, false), "the pause continues");
     }
 }
 
@@ -354,7 +354,7 @@ fn all_phones_of_an_agent_ring_and_one_answer_wins() {
     assert_eq!(world.row(call).legs.len(), 3);
     let desk = world.leg_at(call, "sip:1002@desk");
     world.ends(call, desk, Cause::BUSY);
-    assert_eq!(world.offered_to(call).as_deref(), Some("bob"), "the other rings on");
+    assert_eq!(world.offered_to(call).as_deref(), Some("bob"), "the other phone keeps ringing");
     let mobile = world.leg_at(call, "sip:1002@mobile");
     world.answers(call, mobile);
     assert_eq!(world.word(call), "bridged");

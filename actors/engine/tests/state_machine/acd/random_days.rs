@@ -333,8 +333,8 @@ fn many_days(wanted: usize, seed: u64, check_every: u64, processors: usize) {
         }
     });
     println!(
-        "seeds from {seed} on: {} assignments in {} days and {} entries, 0 against the \
-         reference, {:.0} s on {processors} processors",
+        "seeds from {seed}: {} assignments in {} days and {} entries, 0 mismatches, {:.0} s on \
+         {processors} threads",
         counts.assigned.load(Ordering::Relaxed),
         counts.days.load(Ordering::Relaxed),
         counts.entries.load(Ordering::Relaxed),
@@ -361,7 +361,7 @@ fn days_of(seed: u64, wanted: usize, check_every: u64, counts: &Counts) {
     let days = (plan(), prop::collection::vec(step(), 400));
     let mut played = 0;
     while counts.assigned.load(Ordering::Relaxed) < wanted {
-        let tree = days.new_tree(&mut runner).expect("days can be made");
+        let tree = days.new_tree(&mut runner).expect("a generated day");
         let result = runner.run_one(tree, |(plan, steps)| {
             let world = day(&plan, &steps, check_every);
             counts.assigned.fetch_add(world.assigned, Ordering::Relaxed);
@@ -385,7 +385,7 @@ fn a_thousand_assignments_are_as_the_reference_says() {
 #[ignore = "make test-long PART=core"]
 fn a_million_assignments_are_as_the_reference_says() {
     let wanted = from_environment("STROWGER_ASSIGNMENTS", 1_000_000);
-    let wanted = usize::try_from(wanted).expect("a number that fits");
+    let wanted = usize::try_from(wanted).expect("fits in usize");
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     many_days(wanted, from_environment("STROWGER_SEED", 2), 256, processors);
 }

@@ -37,7 +37,7 @@ fn calling_again_in_time_takes_up_the_place_and_the_turn() {
     world.advance(59_999);
     let again = world.call("1005", "4008");
     assert_eq!((place(&world, again), place(&world, second)), (Some(1), Some(2)));
-    assert_eq!(kept(&world), 0, "a place is taken up once");
+    assert_eq!(kept(&world), 0, "a saved position is used once");
     let resumed = world.events();
     let resumed = resumed.iter().find(|event| event.kind == "call.place_resumed");
     assert_eq!(resumed.map(|event| &*event.entity), Some(&*again.to_string()));
@@ -77,7 +77,7 @@ fn late_callers_other_numbers_and_other_queues_go_last() {
     let first = world.call("anonymous", "4008");
     world.call("1006", "4008");
     world.leaves(first);
-    assert_eq!(kept(&world), 0, "anonymous callers look all alike");
+    assert_eq!(kept(&world), 0, "anonymous callers are indistinguishable");
     let again = world.call("anonymous", "4008");
     assert_eq!(place(&world, again), Some(2));
 }
@@ -129,7 +129,7 @@ fn callers_who_were_answered_or_sent_away_keep_no_place() {
     world.apply_site(without, 1);
     world.run();
     assert_eq!(world.word(call), "over");
-    assert_eq!(kept(&world), 0, "no queue, no place");
+    assert_eq!(kept(&world), 0, "the queue was deleted");
 }
 
 #[test]

@@ -61,8 +61,8 @@ fn talk(world: &mut World) -> (CallId, LegId) {
 fn types(world: &mut World, call: CallId, digit: &str) {
     let row = world.row(call);
     let answered = Observation::MenuAnswered {
-        leg: row.caller().expect("there is a caller").id,
-        prompt: row.ivr().expect("the caller is asked").run.prompt,
+        leg: row.caller().expect("a caller leg").id,
+        prompt: row.ivr().expect("the call is in the IVR").run.prompt,
         answer: MenuAnswer::Digits(digit.to_string()),
     };
     world.observe(call, vec![answered]);
@@ -88,7 +88,7 @@ fn callers_are_asked_once_the_agent_has_hung_up() {
     assert_eq!(cdr.agent.as_ref().map(AgentId::as_str), Some("amy"));
     assert_eq!(cdr.talk_ms, 60_000);
     cdr.customer = Some(CustomerId::from("c1"));
-    let contact = Interaction::from_cdr(InteractionId(1), &cdr).expect("with a customer");
+    let contact = Interaction::from_cdr(InteractionId(1), &cdr).expect("the CDR has a customer");
     let answers = [("score", "4"), ("settled", "9")];
     let answers = answers.map(|(name, digit)| (name.to_string(), digit.to_string()));
     assert_eq!(contact.survey, BTreeMap::from(answers));
@@ -121,7 +121,7 @@ fn nobody_is_asked_who_has_left_or_still_waits() {
     world.advance(10_000);
     let (call, amy) = talk(&mut world);
     world.ends(call, amy, Cause::SILENCE);
-    assert_eq!(world.word(call), "queued", "her phone has died");
+    assert_eq!(world.word(call), "queued", "the agent's phone failed");
     assert_eq!(world.row(call).survey, None);
 }
 
@@ -136,7 +136,7 @@ fn a_caller_is_asked_once_in_a_call() {
     let dan = world.far_leg(call);
     hangs_up(&mut world, call, dan);
     assert!(!world.is_live(call));
-    let survey = world.cdr(call).survey.expect("the caller was asked");
+    let survey = world.cdr(call).survey.expect("a survey");
     assert_eq!((survey.agent.as_str(), survey.score()), ("amy", Some(1)));
     assert_eq!(world.figure("sales").surveys, 0);
 }

@@ -76,16 +76,16 @@ fn a_tier_with_a_goal_has_a_service_level_of_its_own() {
         let call = lee_calls(&mut world, "vip");
         world.advance(wait);
         world.leaves(call);
-        let counted = figures(&world, "vip").expect("it has figures");
+        let counted = figures(&world, "vip").expect("tier stats");
         assert_eq!(counted.abandoned_in_target, in_goal, "after {wait} ms");
         // Wait out the redial window, or the next call would resume this position.
         world.advance(120_000);
     }
-    let counted = figures(&world, "vip").expect("it has figures");
+    let counted = figures(&world, "vip").expect("tier stats");
     assert_eq!((counted.entered, counted.abandoned), (2, 2));
     let call = lee_calls(&mut world, "gold");
     world.leaves(call);
-    assert!(figures(&world, "gold").is_none(), "it has no goal");
+    assert!(figures(&world, "gold").is_none(), "the tier has no goal");
 }
 
 /// Customers with no tier, a high-weight tier and a higher-weight tier.

@@ -12,7 +12,7 @@ use crate::harness::World;
 use crate::site::site;
 
 fn key(c: char) -> DtmfDigit {
-    DtmfDigit::parse(c).expect("a key")
+    DtmfDigit::parse(c).expect("a DTMF digit")
 }
 
 fn queue(name: &str) -> Target {
@@ -23,7 +23,7 @@ fn queue(name: &str) -> Target {
 fn site_with(change: impl FnOnce(&mut Treatment)) -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
-    change(&mut spec.expect("the site has it").treatment);
+    change(&mut spec.expect("a configured queue").treatment);
     site
 }
 
@@ -59,7 +59,7 @@ fn a_caller_hears_place_and_estimated_wait() {
     let told = |world: &World, call: CallId| {
         let told = world.state(|state| state.queue_announcement(&state.calls[&call]));
         let Some((language, Announcement::Waiting(content))) = told else {
-            panic!("nothing is told: {told:?}");
+            panic!("no announcement: {told:?}");
         };
         assert_eq!(language, Language::Zh);
         assert_eq!(content.exit, Some(key('0')));
@@ -83,7 +83,7 @@ fn a_caller_hears_place_and_estimated_wait() {
     world.advance(10_000);
     world.agent_answers(third);
     let figure = world.figure("support");
-    assert_eq!(figure.foretold, 1, "only the third was told a wait");
+    assert_eq!(figure.foretold, 1, "only the third caller got an estimate");
     assert_eq!(figure.foretold_wait_ms, 60_000);
     assert_eq!(figure.foretold_off_ms, 300_000);
 }
@@ -132,7 +132,7 @@ fn the_advert_is_played_on_request_and_costs_no_place() {
     press(&mut world, first, '5');
     let row = world.row(first);
     assert_eq!(row.visit.map(|visit| visit.adverts), Some(1));
-    assert_eq!(world.figure("support").adverts, 1, "other keys mean nothing");
+    assert_eq!(world.figure("support").adverts, 1, "other digits are ignored");
     let place = |call| world.state(|state| state.queue_position(&state.calls[&call]));
     assert_eq!((place(first), place(second)), (Some(1), Some(2)));
     let heard = world.state(|state| {
@@ -198,7 +198,7 @@ fn the_longest_wait_ends_even_while_a_caller_is_offered() {
     world.run();
     assert_eq!(exits(&world, call), [("support".to_owned(), ExitCause::MaxWait)]);
     assert_eq!(world.offered_to(call), None);
-    assert_eq!(world.figure("support").missed, 0, "nothing is held against bob");
+    assert_eq!(world.figure("support").missed, 0, "the cancelled offer is not a miss");
     assert_eq!(world.state(|state| state.check_invariants()), Vec::<String>::new());
 }
 
@@ -238,7 +238,7 @@ fn a_caller_may_leave_the_queue_for_an_extension() {
     assert_eq!((cdr.disposition, cdr.talk_ms, cdr.queue), (Disposition::Answered, 5_000, None));
     let figure = world.figure("support");
     assert_eq!((figure.overflowed, figure.answered), (1, 0));
-    assert_eq!(figure.talk_ms, 0, "that talk is not the queue's");
+    assert_eq!(figure.talk_ms, 0, "talk time after the exit is not the queue's");
 
     // If the target is unregistered, the call ends and its CDR records the overflow.
     let nobody = world.call("anonymous", "4008");
@@ -256,11 +256,11 @@ fn queues_that_send_callers_in_circles_are_found() {
     let mut site = site_with(|treatment| treatment.max_wait = Some((1, queue("sales"))));
     assert_eq!(find_overflow_loop(&site), None);
     let sales = site.queues.get_mut(&QueueName::from("sales"));
-    let sales = sales.expect("the site has it");
+    let sales = sales.expect("a configured queue");
     sales.treatment.exit = Some((key('0'), queue("support")));
-    assert_eq!(find_overflow_loop(&site), None, "a key is pressed on purpose");
+    assert_eq!(find_overflow_loop(&site), None, "a DTMF exit is the caller's choice");
     let sales = site.queues.get_mut(&QueueName::from("sales"));
-    let sales = sales.expect("the site has it");
+    let sales = sales.expect("a configured queue");
     sales.treatment.unstaffed = Some(queue("support"));
     let names = |way: Vec<QueueName>| {
         let names: Vec<String> = way.iter().map(ToString::to_string).collect();
@@ -268,10 +268,10 @@ fn queues_that_send_callers_in_circles_are_found() {
     };
     assert_eq!(find_overflow_loop(&site).map(names).as_deref(), Some("sales support sales"));
     let sales = site.queues.get_mut(&QueueName::from("sales"));
-    let sales = sales.expect("the site has it");
+    let sales = sales.expect("a configured queue");
     sales.treatment.unstaffed = Some(Target::Group("office".into()));
     assert_eq!(find_overflow_loop(&site), None);
     let office = RingGroupSpec { otherwise: Some(queue("support")), ..RingGroupSpec::default() };
     site.ring_groups.insert("office".into(), office);
-    assert!(find_overflow_loop(&site).is_some(), "nobody answers the group");
+    assert!(find_overflow_loop(&site).is_some(), "the group's no-answer target closes the loop");
 }

@@ -60,14 +60,14 @@ fn a_silent_phone_is_offered_nothing_until_it_answers() {
     let call = world.call("anonymous", "4008");
     assert!(waits(&world, call));
     world.register("1002", "desk", 3_600);
-    assert!(waits(&world, call), "a refresh proves nothing");
+    assert!(waits(&world, call), "a registration refresh does not prove reachability");
     assert_eq!(seen(&mut world, desk("1002"), None), Reply::Done);
     assert_eq!(world.word(call), "offered");
     let told = world.events().into_iter().filter(|event| event.entity == "bob");
     let told: Vec<String> = told.map(|event| format!("{:?}", event.fields)).collect();
     assert!(
         told.iter().any(|fields| fields.contains("phone does not answer")),
-        "the change of state says why: {told:?}"
+        "the state event includes the reason: {told:?}"
     );
 }
 
@@ -77,10 +77,10 @@ fn agent_whose_phone_is_back_is_ready_at_once() {
     seen(&mut world, desk("1002"), Some(408));
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
     world.register("1002", "soft", 3_600);
-    assert_eq!(world.agent("bob"), AgentState::Ready, "it starts anew");
+    assert_eq!(world.agent("bob"), AgentState::Ready, "a new contact registered");
     seen(&mut world, desk("1002"), Some(408));
     world.call("1002", "*14");
-    assert_eq!(world.agent("bob"), AgentState::Ready, "somebody uses it");
+    assert_eq!(world.agent("bob"), AgentState::Ready, "the phone placed a call");
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn phones_that_are_unchecked_or_gone_are_forgotten() {
     assert!(matches!(refusal(&nobody), Rejection::NotFound(_)));
     seen(&mut world, desk("1002"), Some(408));
     world.apply_site(site(), 1);
-    assert_eq!(world.agent("bob"), AgentState::Ready, "checked no more");
+    assert_eq!(world.agent("bob"), AgentState::Ready, "qualification is disabled");
     let unchecked = seen(&mut world, desk("1002"), Some(408));
     assert!(matches!(refusal(&unchecked), Rejection::NotFound(_)));
     let mut world = checked(&["bob"]);

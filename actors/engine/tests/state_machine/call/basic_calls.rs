@@ -41,7 +41,7 @@ fn an_answered_call_is_bridged_and_recorded_with_its_talk_time() {
     assert_eq!(cdr.legs.len(), 2);
     assert!(cdr.legs.iter().all(|leg| leg.seen == ObservedLegState::Ended));
     assert!(cdr.legs.iter().all(|leg| leg.checkpoint.is_none()));
-    assert!(world.seen.is_empty(), "the owner has forgotten the call");
+    assert!(world.seen.is_empty(), "the owner has released the call");
 }
 
 #[test]
@@ -126,8 +126,8 @@ fn a_phones_refusal_reaches_the_caller_as_a_suitable_status() {
         world.phones.insert("sip:1005@desk".into(), Phone::Refuses(status));
         let call = world.call("1001", "1005");
         let cdr = world.cdr(call);
-        assert_eq!(cdr.disposition, disposition, "phone said {status}");
-        assert_eq!(cdr.cause.status, told, "phone said {status}");
+        assert_eq!(cdr.disposition, disposition, "callee status {status}");
+        assert_eq!(cdr.cause.status, told, "callee status {status}");
         assert_eq!(cdr.legs[0].cause.map(|cause| cause.status), Some(told));
     }
 }
@@ -168,19 +168,19 @@ fn reports_of_phones_and_calls_concern_one_node() {
         assert_eq!(is_proposer_local(command), reports);
         own += usize::from(reports);
     }
-    assert!(own >= 6, "two phones, a call and its end, and its sound");
+    assert!(own >= 6, "two registrations, a call and its hangup, and two recording reports");
 }
 
 #[test]
 fn calls_that_are_over_share_a_tick() {
     let mut world = two_phones();
-    let next = |world: &World| world.state(State::next_tick).expect("something is due");
+    let next = |world: &World| world.state(State::next_tick).expect("a pending tick");
     let call = world.call("1001", "1005");
     let rings_until = world.now + limits::EXTENSION_RING_MS;
-    assert_eq!(next(&world).0, rings_until, "at once when it matters");
+    assert_eq!(next(&world).0, rings_until, "a live deadline gets no slack");
     world.leaves(call);
     assert!(!world.is_live(call));
-    let void = world.state(State::next_deadline).expect("it stays");
+    let void = world.state(State::next_deadline).expect("the stale deadline remains");
     assert!(void.0 < rings_until);
     assert_eq!(next(&world), void.plus(limits::TICK_LATE_MS));
 }
@@ -243,7 +243,7 @@ fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
     for stale in [arrived(holder, row.epoch + 1), arrived(holder % 3 + 1, row.epoch)] {
         assert_eq!(world.propose(stale), Reply::Refused(Rejection::Stale));
     }
-    assert_eq!(world.cdrs().len(), before, "a stale sender leaves no record");
+    assert_eq!(world.cdrs().len(), before, "a stale proposal writes no CDR");
     let known = world.propose(arrived(holder, row.epoch));
     assert!(matches!(known, Reply::Call { .. }));
 }
@@ -258,7 +258,7 @@ fn two_contacts_ring_and_the_first_answer_wins() {
     world.answers(call, mobile);
     let row = world.row(call);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far: mobile }));
-    let other = row.leg(desk).expect("it stays in the row");
+    let other = row.leg(desk).expect("the leg is retained");
     assert_eq!(other.want, DesiredLegState::End(Cause::ELSEWHERE));
     assert_eq!(other.seen, ObservedLegState::Ended, "the owner has cancelled it");
     world.leaves(call);
@@ -278,7 +278,7 @@ fn crossed_answers_leave_one_bridge() {
     world.run();
     let row = world.row(call);
     assert_eq!(row.stage, Stage::Bridged(Bridged { far: desk }));
-    let other = row.leg(mobile).expect("it stays in the row");
+    let other = row.leg(mobile).expect("the leg is retained");
     assert_eq!(other.cause, Some(Cause::ELSEWHERE));
     world.leaves(call);
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
@@ -410,7 +410,7 @@ fn feature_codes_change_the_agent_and_are_confirmed() {
     let mut world = two_phones();
     for (code, state) in table {
         let call = world.call("1001", code);
-        assert!(!world.is_live(call), "the tone has ended the call");
+        assert!(!world.is_live(call), "the call ends after the confirmation tone");
         assert_eq!(world.cdr(call).disposition, Disposition::Answered);
         assert_eq!(world.agent("amy"), state, "after {code}");
     }
@@ -419,10 +419,10 @@ fn feature_codes_change_the_agent_and_are_confirmed() {
         panic!("not admitted: {reply:?}");
     };
     let Stage::Reporting(report) = world.row(call).stage else {
-        panic!("a code is answered by a report");
+        panic!("expected a feature code result");
     };
     assert_eq!(report.result, ConfirmationTone::Refused);
-    assert_eq!(report.said, [ReportPhrase::NoAgent], "nobody works at 1005");
+    assert_eq!(report.said, [ReportPhrase::NoAgent], "1005 has no agent");
 }
 
 #[test]
@@ -471,7 +471,7 @@ fn a_phone_that_declines_leaves_the_others_ringing() {
         let call = world.call("1001", "1005");
         let desk = world.leg_at(call, "sip:1005@desk");
         world.ends(call, desk, Cause::from_status(status));
-        assert_eq!(world.word(call), "ringing", "{status} speaks for one phone");
+        assert_eq!(world.word(call), "ringing", "{status} applies to one contact only");
         let mobile = world.leg_at(call, "sip:1005@mobile");
         world.answers(call, mobile);
         assert_eq!(world.word(call), "bridged");

@@ -118,7 +118,7 @@ fn unconnected_customer_first_calls_have_the_right_disposition() {
 #[test]
 fn customer_first_obeys_limits_and_the_dnc_list() {
     let mut site = crate::site::site();
-    site.extensions.get_mut(&Extension::from("1001")).expect("it exists").calls_out = Some(1);
+    site.extensions.get_mut(&Extension::from("1001")).expect("a configured extension").calls_out = Some(1);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     for to in ["110", "0112", "*11", "1002"] {

@@ -23,7 +23,7 @@ fn centre(attributes: Vec<Attribute>) -> World {
     steps.extend(attributes.into_iter().map(FlowStep::Assign));
     steps.push(FlowStep::Go(IvrTarget::To(queue("support"))));
     site.flows.insert("order".into(), FlowSpec::new(steps));
-    let bob = site.agents.get_mut(&AgentId::from("bob")).expect("in the site");
+    let bob = site.agents.get_mut(&AgentId::from("bob")).expect("a configured agent");
     bob.skills.insert("german".into(), 3);
     let mut world = world(site);
     let mut customer = profile("42", &[]);

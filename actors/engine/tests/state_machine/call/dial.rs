@@ -67,7 +67,7 @@ fn the_extension_rings_first_and_then_the_other_side() {
     world.state(|state| {
         let row = &state.calls[&call];
         let shown = state.presented_caller_id(row, &row.legs[0].role);
-        assert_eq!(shown.number, "1002", "the phone shows who will be called");
+        assert_eq!(shown.number, "1002", "the phone displays the destination");
         assert!(row.requests_auto_answer());
     });
     answers(&mut world, call, "sip:1001@soft");
@@ -76,7 +76,7 @@ fn the_extension_rings_first_and_then_the_other_side() {
     assert_eq!(row.steady_audio(&row.legs[0]), Audio::Ringing);
     world.state(|state| {
         let row = &state.calls[&call];
-        let called = row.legs.last().expect("it rings");
+        let called = row.legs.last().expect("a ringing leg");
         assert_eq!(state.presented_caller_id(row, &called.role).number, "1001");
     });
     answers(&mut world, call, "sip:1002@desk");

@@ -28,7 +28,7 @@ fn talk_at(world: &mut World, at: u8, from: &str, to: &str) -> (CallId, LegId, L
 pub fn connect(world: &mut World, (call, leg): (CallId, LegId), other: (CallId, LegId)) {
     let referred = Observation::Referred {
         leg,
-        request: u32::try_from(world.index).expect("tests are short"),
+        request: u32::try_from(world.index).expect("log index fits in u32"),
         to: String::new(),
         joins: Some(OtherLeg { call: other.0, leg: other.1 }),
     };
@@ -55,10 +55,10 @@ fn two_talks_become_one() {
         connect(&mut world, (call, called), (consult, asks));
         hear_each_other(&world, call, caller, asked);
         assert_eq!(told(&world, call, called), Some(200));
-        assert!(!world.is_live(consult), "the phone is hung up on there");
+        assert!(!world.is_live(consult), "the consultation call is cleared");
         world.advance(limits::TRANSFER_LEFT_MS);
         let left = world.row(call).leg(called).is_some_and(|leg| !leg.is_live());
-        assert!(left, "a phone that stays is hung up on");
+        assert!(left, "a lingering transferor leg is hung up");
         world.advance(20_000);
         hangs_up(&mut world, call, asked);
         let (cdr, asked) = (world.cdr(call), world.cdr(consult));
@@ -174,7 +174,7 @@ fn colleague_who_still_rings_gets_the_party_on_the_same_leg() {
         let mut world = phones();
         let early = connects_early(&mut world, 1, to);
         let Early { call, caller, rung, .. } = early;
-        assert_eq!(world.row(call).legs.len(), 3, "nobody is rung anew");
+        assert_eq!(world.row(call).legs.len(), 3, "no new leg is created");
         assert!(world.seen[&call].legs[&rung].known, "no second INVITE");
         world.answers(call, rung);
         hear_each_other(&world, call, caller, rung);
@@ -389,9 +389,9 @@ fn phone_is_rung_again_although_it_talks_in_the_other_call() {
     let waits = world.state(|state| {
         let row = &state.calls[&call];
         let target = row.leg(again).and_then(|leg| leg.target.as_ref());
-        state.rings_in_consult(row, target.expect("the phone is rung"))
+        state.rings_in_consult(row, target.expect("a recall target"))
     });
-    assert!(!waits, "the INVITE goes out at once");
+    assert!(!waits, "the INVITE is sent immediately");
 }
 
 #[test]
@@ -442,7 +442,7 @@ fn old_owner_still_reports_a_party_that_hung_up() {
     world.run();
     assert_eq!(world.cdr(call).transfers[0].consult, Some(consult));
     let ended = world.cdr(call).legs.into_iter().find(|leg| leg.id == caller);
-    assert!(ended.is_some_and(|leg| !leg.is_live()), "the caller is told");
+    assert!(ended.is_some_and(|leg| !leg.is_live()), "the caller's leg is cleared");
     world.advance(60_000);
     assert!(world.state(|state| state.calls.is_empty()));
 }
@@ -451,7 +451,7 @@ fn old_owner_still_reports_a_party_that_hung_up() {
 fn extension_that_asked_outside_pays_for_that() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1002"));
-    spec.expect("the site has it").calls_out = Some(1);
+    spec.expect("a configured extension").calls_out = Some(1);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     world.register("1002", "desk", 3_600);
@@ -472,9 +472,9 @@ fn extension_that_asked_outside_pays_for_that() {
 fn colleague_who_was_asked_is_not_busy_with_that() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1003"));
-    spec.expect("the site has it").one_call = true;
+    spec.expect("a configured extension").one_call = true;
     let spec = site.extensions.get_mut(&Extension::from("1002"));
-    spec.expect("the site has it").calls_out = Some(1);
+    spec.expect("a configured extension").calls_out = Some(1);
     for to in ["1003", "05550"] {
         let mut world = World::with_site(site.clone());
         for extension in ["1001", "1002", "1003"] {

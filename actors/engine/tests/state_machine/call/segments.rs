@@ -24,7 +24,7 @@ fn story(cdr: &CdrRow) -> Vec<String> {
             Some(queue) => queue.to_string(),
             None => one.with.as_ref().map(name).unwrap_or_default(),
         };
-        let to = one.to.expect("a record has no open part");
+        let to = one.to.expect("a CDR has no open segments");
         let ended_by = one.ended_by.as_ref().map(name).unwrap_or_default();
         let (kind, party) = (one.kind.as_str(), name(&one.party));
         let (from, to) = (seconds(one.from), seconds(to));

@@ -43,7 +43,7 @@ fn an_answer_that_did_not_help_is_counted_once() {
     world.check_every = 0;
     world.advance(RESOLVED_MS + DAY_MS);
     world.call("1006", "4008");
-    assert_eq!(world.figure("support").called_again, 3, "that was long ago");
+    assert_eq!(world.figure("support").called_again, 3, "outside the FCR window");
 }
 
 /// The support queue and its number belong to a client.
@@ -86,8 +86,8 @@ fn a_duty_goes_on_where_it_was_and_ends_with_the_site() {
         let row = world.state(|state| state.progress.get(&key).cloned());
         row.map(|row| (row.done, row.part))
     };
-    let begun = progress(&world).expect("it begins with the site");
-    assert_eq!(begun, (world.index, u32::MAX), "no event of the past is sent");
+    let begun = progress(&world).expect("applying the site creates the cursor");
+    assert_eq!(begun, (world.index, u32::MAX), "past events are not delivered");
     let done = |done: u64, part: u32| {
         Command::Progress(JobCursor { tenant: tenant(), duty: duty.clone(), done, part, node: NodeId(1) })
     };

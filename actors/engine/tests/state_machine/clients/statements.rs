@@ -51,9 +51,9 @@ pub fn statement(world: &World, terms: &[BillingTerms]) -> Statement {
     let mut sums = StatementBuilder::default();
     let all = world.cdrs();
     for cdr in all.iter().filter(|cdr| cdr.client == Some(acme())) {
-        sums.add(cdr, BillingTerms::effective_at(terms, cdr.ended_at).expect("some hold"));
+        sums.add(cdr, BillingTerms::effective_at(terms, cdr.ended_at).expect("billing terms"));
     }
-    sums.finish(terms.last().expect("some hold"))
+    sums.finish(terms.last().expect("billing terms"))
 }
 
 fn at_work(site: Site) -> World {
@@ -86,7 +86,7 @@ fn a_month_is_charged_by_the_prices_of_each_call() {
     assert!(wrapped.is_some(), "{:?}", record.counted);
 
     let mut dearer = site.clone();
-    let spec = dearer.clients.get_mut(&acme()).expect("the site has it");
+    let spec = dearer.clients.get_mut(&acme()).expect("a configured client");
     spec.prices[0].amount = 900_000;
     spec.prices[3].amount = 60_000_000;
     let changed = terms(world.now, &dearer);
@@ -131,7 +131,7 @@ fn a_month_is_charged_by_the_prices_of_each_call() {
 fn calls_outside_cost_the_client_of_their_extension() {
     let mut site = outsourced(two_trunks(5));
     let phone = site.extensions.get_mut(&Extension::from("1001"));
-    phone.expect("the site has it").client = Some(acme());
+    phone.expect("a configured extension").client = Some(acme());
     let mut world = World::with_site(site.clone());
     for extension in ["1001", "1002"] {
         let call = world.call(extension, "85550");
@@ -206,6 +206,6 @@ fn the_first_statement_of_a_month_stays() {
     }
     let key = statement_key(&tenant(), &acme(), from);
     let kept = world.copy.rows.get(Table::Statement, &key);
-    let kept: StatementRow = decode_row(&kept.expect("kept")).expect("of this version");
-    assert_eq!(kept.node, NodeId(1), "another node sends the same");
+    let kept: StatementRow = decode_row(&kept.expect("a stored statement")).expect("a valid row");
+    assert_eq!(kept.node, NodeId(1), "the second node's statement is ignored");
 }

@@ -89,7 +89,7 @@ fn late_hashes_and_those_of_older_incarnations_are_refused() {
     let mut world = World::new();
     let ask = |index: u64, incarnation: u64| Command::HashTold { node: NodeId(1), incarnation, index, hash: RIGHT };
     let stale = Reply::Refused(Rejection::Stale);
-    assert_eq!(world.propose(ask(0, 1)), stale, "nobody has asked");
+    assert_eq!(world.propose(ask(0, 1)), stale, "no comparison is in progress");
     world.propose(Command::Compare);
     let index = world.state(|state| state.compare.index);
     assert_eq!(world.propose(ask(index - 1, 1)), stale);
@@ -100,8 +100,8 @@ fn late_hashes_and_those_of_older_incarnations_are_refused() {
 /// A copy of `rows` with the queue's `entered` counter off by one.
 fn tampered(rows: &MemRows) -> MemRows {
     let key = stats_key(&tenant(), &Subject::Queue(queue_key("support").1));
-    let value = rows.get(Table::Figure, &key).expect("the queue has figures");
-    let mut row: StatsRow = decode_row(&value).expect("of this version");
+    let value = rows.get(Table::Figure, &key).expect("queue stats");
+    let mut row: StatsRow = decode_row(&value).expect("a valid row");
     row.tally.entered += 1;
     let mut rows = rows.clone();
     rows.replace(Table::Figure, &key, encode_row(&row));
@@ -122,7 +122,7 @@ fn a_copy_that_differs_changes_nothing_for_the_others() {
     }
     let own = |copy: &Copy| copy.state.read().compare.hash;
     assert_eq!(own(&healthy), own(&world.copy));
-    assert_ne!(own(&wrong), own(&world.copy), "the row was written again");
+    assert_ne!(own(&wrong), own(&world.copy), "the tampered row was rewritten");
     let (right, other) = (own(&healthy), own(&wrong));
     let from = world.log.len();
     for (node, hash) in [(1, other), (2, right), (3, right)] {
@@ -134,7 +134,7 @@ fn a_copy_that_differs_changes_nothing_for_the_others() {
     }
     assert_eq!(healthy.machine.state_hash(), world.copy.machine.state_hash());
     for copy in [&wrong, &healthy, &world.copy] {
-        assert!(copy.state.read().diverged_at(NodeId(1)).is_some(), "all judge alike, the wrong one too");
+        assert!(copy.state.read().diverged_at(NodeId(1)).is_some(), "every replica reaches the same verdict, including the diverged one");
     }
 }
 

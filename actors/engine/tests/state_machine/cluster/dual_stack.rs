@@ -34,7 +34,7 @@ fn both_addresses_of_a_pair_have_one_holder_always() {
     world.node_down(2, 1);
     assert!(apart(&world).is_empty());
     world.node_up(2, 2);
-    assert!(apart(&world).is_empty(), "and when the shares are evened out");
+    assert!(apart(&world).is_empty(), "also after rebalancing");
     let held = |world: &World, node| {
         let is_held = |n: &u8| world.state(|state| state.holder(address(*n))) == Some(NodeId(node));
         (1..=6).filter(is_held).count()
@@ -51,11 +51,11 @@ fn a_node_without_an_ipv6_address_still_serves_its_pair() {
     let (v4, v6) = (address(at), companion(at));
     world.state(|state| {
         assert_eq!(state.holder(v4), Some(NodeId(2)));
-        assert_eq!(state.holder(v6), None, "nobody else has it either");
+        assert_eq!(state.holder(v6), None, "no other node holds it");
         assert_eq!(state.local_address_for(v4, v6), None);
     });
     world.node_down(2, 1);
-    assert!(apart(&world).is_empty(), "its next holder has both");
+    assert!(apart(&world).is_empty(), "the next holder gets both addresses");
 }
 
 #[test]

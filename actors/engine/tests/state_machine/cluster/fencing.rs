@@ -15,7 +15,7 @@ fn moved(bridged: bool) -> (World, CallId, u32) {
     let at = world.state(|state| {
         let mut rows = state.addresses.values();
         let row = rows.find(|row| row.holder == Some(NodeId(2)));
-        row.map(|row| row.address.to_string()).expect("it holds some")
+        row.map(|row| row.address.to_string()).expect("node 2 holds an address")
     });
     let last = at.rsplit('.').next().and_then(|last| last.parse().ok());
     let Reply::Call { call, .. } = world.invite_at(last.expect("IPv4"), "anonymous", "4008") else {
@@ -57,7 +57,7 @@ fn a_former_owner_cannot_change_the_session() {
     let caller = world.caller_leg(call);
     let checkpoint = world.row(call).leg(caller).and_then(|leg| leg.checkpoint.clone());
     assert!(stale(&world.observe_under(call, before, vec![held(caller, true)])));
-    let leg = world.row(call).leg(caller).cloned().expect("it stands");
+    let leg = world.row(call).leg(caller).cloned().expect("the caller's leg");
     assert_eq!((leg.held, leg.checkpoint), (false, checkpoint));
 
     let (mut world, call, before) = moved(false);
@@ -67,7 +67,7 @@ fn a_former_owner_cannot_change_the_session() {
     if fresh == Some(ObservedLegState::Fresh) {
         assert!(stale(&world.observe_under(call, before, vec![answered(caller)])));
         let seen = world.row(call).leg(caller).map(|leg| leg.seen);
-        assert_eq!(seen, Some(ObservedLegState::Fresh), "the ports were the former owner's");
+        assert_eq!(seen, Some(ObservedLegState::Fresh), "the media ports belonged to the former owner");
     }
 }
 
@@ -120,10 +120,10 @@ fn an_end_reported_late_is_recorded_with_its_real_time() {
         let talk_ms = cdr.talk_ms;
         assert!((44_000..46_000).contains(&talk_ms), "{talk_ms} ms");
         let caller = cdr.legs.iter().find(|leg| leg.role == LegRole::Caller);
-        let left = caller.and_then(|leg| leg.ended_at).expect("it left");
-        assert_eq!(left.since(cdr.answered_at.expect("it talked")), talk_ms);
+        let left = caller.and_then(|leg| leg.ended_at).expect("the leg ended");
+        assert_eq!(left.since(cdr.answered_at.expect("answered")), talk_ms);
         let counted = world.agent_figure("amy").talk_ms;
-        assert_eq!(counted, talk_ms, "the figures say the same");
+        assert_eq!(counted, talk_ms, "stats match the CDR");
         assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     }
 }
@@ -170,9 +170,9 @@ fn a_call_being_cleared_does_not_hold_up_a_drain() {
         let mut rows = state.addresses.values();
         rows.any(|row| row.holder == Some(owner))
     });
-    assert!(!held, "its addresses are elsewhere");
+    assert!(!held, "the addresses have moved");
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     let left = world.state(|state| state.orphaned_legs.contains_key(&far));
-    assert!(left, "the far end is told by the new holder");
+    assert!(left, "the new holder clears the far end");
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }

@@ -20,7 +20,7 @@ use crate::rows::Copy;
 fn calls_leave_addresses(world: &mut World) {
     let mut site = site();
     site.takeover = FailoverMode::Reinvite;
-    site.agents = world.state(|state| state.site(&tenant()).expect("in force").agents.clone());
+    site.agents = world.state(|state| state.site(&tenant()).expect("an applied site").agents.clone());
     let base = world.state(|state| state.sites[&tenant()].version);
     world.apply_site(site, base);
 }
@@ -40,14 +40,14 @@ fn address_that_its_new_holder_may_not_have_is_not_served() {
     let (mut world, ..) = busy();
     let lost = world.state(|state| {
         let held = |address: &&IpAddr| state.holder(**address) == Some(NodeId(2));
-        *state.addresses.keys().find(held).expect("each node has one")
+        *state.addresses.keys().find(held).expect("each node holds an address")
     });
     calls_leave_addresses(&mut world);
     let served = |world: &World| world.state(|state| state.is_address_reachable(lost));
     world.advance(20_000);
     assert!(served(&world));
     world.node_down(2, 1);
-    assert!(!served(&world), "nobody knows yet whether the next one has it");
+    assert!(!served(&world), "the new holder is not yet confirmed");
     world.advance(20_000);
     assert!(served(&world));
 }
@@ -65,7 +65,7 @@ fn with_fixed_addresses_calls_may_move_to_a_drained_node() {
     let before: Vec<bool> = calls.iter().map(|call| world.is_live(*call)).collect();
     world.node_down(2, 1);
     let after: Vec<bool> = calls.iter().map(|call| world.is_live(*call)).collect();
-    assert_eq!(before, after, "no call ends with its node");
+    assert_eq!(before, after, "no call is lost");
     for call in calls.iter().filter(|call| world.is_live(**call)) {
         assert_ne!(world.row(*call).owner, NodeId(2));
     }
@@ -82,28 +82,28 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     let before = world.row(calls[0]).epoch;
     let rang: Vec<LegId> = calls[1..].iter().map(|call| world.far_leg(*call)).collect();
     world.node_down(2, 1);
-    assert_eq!(world.state(|state| state.holder(home)), None, "nobody can have it");
+    assert_eq!(world.state(|state| state.holder(home)), None, "barred on every survivor");
     for call in &calls {
         let row = world.row(*call);
         let address = world.state(|state| state.addresses[&row.address].clone());
         assert_ne!(row.address, home);
         assert_eq!(Some(row.owner), address.holder);
         assert_eq!(row.address_epoch, address.epoch);
-        assert!(row.epoch > before, "what its old owner says is out of date");
+        assert!(row.epoch > before, "the old owner is fenced");
     }
     let homes: BTreeSet<IpAddr> = calls.iter().map(|call| world.row(*call).address).collect();
-    assert!(homes.len() > 1, "spread over what the survivors hold: {homes:?}");
-    assert_eq!(world.agent("amy"), AgentState::Talking, "the talk goes on");
+    assert!(homes.len() > 1, "spread over the survivors' addresses: {homes:?}");
+    assert_eq!(world.agent("amy"), AgentState::Talking, "the call stays connected");
     for (call, leg) in calls[1..].iter().zip(rang) {
         let row = world.row(*call);
         let (left, teller) = world.state(|state| {
-            let left = state.orphaned_legs.get(&leg).cloned().expect("it rang");
+            let left = state.orphaned_legs.get(&leg).cloned().expect("an orphaned leg");
             let teller = state.orphaned_leg_owner(&left);
             (left, teller)
         });
-        assert_eq!(left.address, home, "its INVITE named this address");
-        assert_eq!(teller, Some((row.owner, row.address)), "told before it is rung anew");
-        assert_ne!(world.far_leg(*call), leg, "and rung anew");
+        assert_eq!(left.address, home, "its INVITE used this address");
+        assert_eq!(teller, Some((row.owner, row.address)), "the new owner cancels it before redialling");
+        assert_ne!(world.far_leg(*call), leg, "redialled on a new leg");
     }
     assert!(world.is_live(other));
     world.run();
@@ -118,7 +118,7 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     world.propose(stale);
     let far = world.far_leg(calls[0]);
     let is_held = world.row(calls[0]).leg(far).map(|leg| leg.held);
-    assert_eq!(is_held, Some(false), "its old owner has nothing to say any more");
+    assert_eq!(is_held, Some(false), "the old owner's report is ignored");
 
     // The node rejoins and regains its address; the calls stay where they are.
     let owner = world.row(calls[0]).owner;
@@ -153,14 +153,14 @@ fn calls_do_not_move_again_when_their_old_address_does() {
     };
     let moved = anchors(&world);
     for home in homes {
-        let holder = world.state(|state| state.holder(home)).expect("it is tried");
+        let holder = world.state(|state| state.holder(home)).expect("a candidate holder");
         world.bar(home, &[holder.0]);
-        let next = world.state(|state| state.holder(home)).expect("one is left");
+        let next = world.state(|state| state.holder(home)).expect("one candidate remains");
         assert_ne!(next, holder);
         world.bar(home, &[next.0]);
         assert_eq!(world.state(|state| state.holder(home)), None);
     }
-    assert_eq!(anchors(&world), moved, "nobody is told twice");
+    assert_eq!(anchors(&world), moved, "no call is moved twice");
 }
 
 #[test]
@@ -207,10 +207,10 @@ fn an_address_goes_round_until_a_machine_has_it() {
     let first = world.state(|state| state.holder(at)).expect("held");
     let next = |world: &World| world.state(|state| state.holder(at));
     world.bar(at, &[first.0]);
-    let second = next(&world).expect("two are left");
+    let second = next(&world).expect("two candidates remain");
     assert_ne!(second, first);
     world.bar(at, &[second.0]);
-    let third = next(&world).expect("one is left");
+    let third = next(&world).expect("one candidate remains");
     assert!(third != first && third != second);
     world.bar(at, &[third.0]);
     assert_eq!(next(&world), None);

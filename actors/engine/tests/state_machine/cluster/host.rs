@@ -43,12 +43,12 @@ fn an_address_moves_on_from_a_node_that_cannot_have_it() {
     let at = address(1);
     let first = holder(&world, at).expect("held");
     says(&mut world, first.0, at, Some(AddressBarReason::NoRights));
-    let second = holder(&world, at).expect("another has it");
+    let second = holder(&world, at).expect("a new holder");
     assert_ne!(second, first);
     for node in 1..=3 {
         says(&mut world, node, at, Some(AddressBarReason::NoNetwork));
     }
-    assert_eq!(holder(&world, at), None, "nobody can have it");
+    assert_eq!(holder(&world, at), None, "barred on every node");
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     assert_eq!(says(&mut world, 2, at, None), Reply::Done);
     assert_eq!(holder(&world, at), Some(NodeId(2)));
@@ -69,7 +69,7 @@ fn a_pulled_cable_ends_no_call_if_no_other_node_can_help() {
     let trouble = |world: &World| world.state(|state| state.addresses[&at].trouble.clone());
     says(&mut world, first.0, at, Some(AddressBarReason::LinkDown));
     assert_eq!(holder(&world, at), Some(first));
-    assert_eq!(trouble(&world), Some(AddressBarReason::LinkDown), "and it is known");
+    assert_eq!(trouble(&world), Some(AddressBarReason::LinkDown), "the error is reported");
     assert!(world.is_live(call));
     says(&mut world, first.0, at, None);
     assert_eq!(trouble(&world), None);
@@ -165,16 +165,16 @@ fn a_node_with_a_full_disk_gives_its_addresses_away() {
         world.state(held)
     };
     told(&mut world, 1, "192.0.2.1/24", DiskStatus::Low);
-    assert_eq!(held(&world, 1), 2, "little room is only told");
+    assert_eq!(held(&world, 1), 2, "low disk space is only reported");
     told(&mut world, 1, "192.0.2.1/24", DiskStatus::Full);
     assert_eq!((held(&world, 1), held(&world, 2)), (0, 3));
-    assert!(world.state(State::has_disk_quorum), "two of three have");
+    assert!(world.state(State::has_disk_quorum), "two of three nodes have space");
     told(&mut world, 2, "192.0.2.1/24", DiskStatus::Full);
     assert!(!world.state(State::has_disk_quorum));
     assert_eq!(held(&world, 3), 6);
     told(&mut world, 3, "192.0.2.1/24", DiskStatus::Full);
     let all: usize = (1..=3).map(|node| held(&world, node)).sum();
-    assert_eq!(all, 6, "with all disks full, all nodes serve on");
+    assert_eq!(all, 6, "with all disks full, all nodes keep serving");
     for node in 1..=3 {
         told(&mut world, node, "192.0.2.1/24", DiskStatus::Fine);
     }

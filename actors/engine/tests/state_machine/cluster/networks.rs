@@ -153,7 +153,7 @@ fn group_stays_whole_when_every_node_has_an_outage() {
             for node in (1..=3).filter(|node| *node != first) {
                 world.node_down(node, 1);
             }
-            assert_eq!(world.row(call).owner.0, first, "the last node, even without a session");
+            assert_eq!(world.row(call).owner.0, first, "the last node holds it, even without a BGP session");
         }
     }
 }

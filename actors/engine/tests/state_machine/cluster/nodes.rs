@@ -49,10 +49,10 @@ fn addresses_are_spread_and_survivors_take_those_of_a_dead_node() {
     for (address, (holder, epoch)) in epochs(&world) {
         let (held_by, at) = before[&address];
         let moved = held_by != holder;
-        assert_eq!(epoch, at + u32::from(moved), "the epoch rises with the holder");
+        assert_eq!(epoch, at + u32::from(moved), "the epoch increments when the holder changes");
     }
     assert!(world.copy.wakes.take().contains(&Wake::Cluster));
-    assert_eq!(world.node_down(2, 1), Reply::Done, "told twice");
+    assert_eq!(world.node_down(2, 1), Reply::Done, "idempotent");
 }
 
 #[test]
@@ -156,14 +156,14 @@ fn calls_of_a_dead_node_go_on_at_the_new_address_holders() {
         assert_eq!((Some(row.owner), row.epoch), (address.holder, address.epoch));
         assert_ne!(row.owner, NodeId(2));
     }
-    assert_eq!(world.agent("amy"), AgentState::Talking, "the talk goes on");
+    assert_eq!(world.agent("amy"), AgentState::Talking, "the call stays connected");
     assert_eq!(world.offered_to(calls[1]), agents, "offered as before");
     for (call, leg) in calls[1..].iter().zip(rang) {
         let left = world.state(|state| state.orphaned_legs.get(&leg).cloned());
-        assert_eq!(left.map(|row| row.call), Some(*call), "the phone that rang is cancelled");
-        assert_ne!(world.far_leg(*call), leg, "and rung anew");
+        assert_eq!(left.map(|row| row.call), Some(*call), "the old ringing leg is cancelled");
+        assert_ne!(world.far_leg(*call), leg, "redialled on a new leg");
     }
-    assert_eq!(missed(&world), 0, "nobody missed anything");
+    assert_eq!(missed(&world), 0, "failover causes no missed offers");
     assert!(world.is_live(other));
     world.run();
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
@@ -174,7 +174,7 @@ fn calls_of_a_dead_node_go_on_at_the_new_address_holders() {
     world.leaves(calls[0]);
     let cdr = world.cdr(calls[0]);
     assert_eq!(cdr.disposition, Disposition::Answered);
-    assert_eq!(cdr.talk_ms, 5_000, "the whole talk is in one record");
+    assert_eq!(cdr.talk_ms, 5_000, "one CDR covers the whole call");
     assert_ne!(cdr.node, NodeId(2));
     world.agent_answers(calls[1]);
     world.leaves(calls[1]);
@@ -221,7 +221,7 @@ fn another_node_can_answer_only_a_stored_invite() {
     };
     world.node_down(2, 1);
     assert_eq!(world.cdr(lost).disposition, Disposition::NodeLost);
-    assert!(world.is_live(call), "this one can be answered");
+    assert!(world.is_live(call), "the stored INVITE can be answered");
     world.run();
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
 }
@@ -269,7 +269,7 @@ fn a_restarted_node_goes_on_with_its_calls() {
     let row = world.row(call);
     assert_eq!((row.owner, row.epoch), (NodeId(2), epoch + 1));
     let stale = Reply::Refused(Rejection::Stale);
-    assert_eq!(world.node_down(2, 1), stale, "it ended before");
+    assert_eq!(world.node_down(2, 1), stale, "that incarnation is over");
     assert_eq!(world.node_up(2, 1), stale);
     assert_eq!(held(&world)[&2], 2);
 }
@@ -295,7 +295,7 @@ fn a_restarted_node_holds_its_addresses_at_a_higher_epoch() {
     assert!(ended < moved, "the old calls end first: {kinds:?}");
     let after = epochs(&world);
     world.node_up(2, 2);
-    assert_eq!(epochs(&world), after, "told twice");
+    assert_eq!(epochs(&world), after, "idempotent");
 }
 
 #[test]
@@ -316,7 +316,7 @@ fn callers_in_a_queue_that_leaves_the_site_leave_with_a_record() {
     for call in [offered, waiting] {
         let cdr = world.cdr(call);
         assert_eq!(cdr.disposition, Disposition::Abandoned);
-        assert_eq!(cdr.cause.status, 480, "told apart from who hung up: 487");
+        assert_eq!(cdr.cause.status, 480, "distinct from a caller hangup (487)");
         assert_eq!(cdr.queue, Some("support".into()));
     }
     let figure = world.figure("support");
@@ -370,7 +370,7 @@ fn addresses_rest_where_every_node_is_drained() {
     let before = epochs(&world);
     drain(&mut world, 2);
     world.propose(Command::Tick);
-    assert_eq!(epochs(&world), before, "no node takes what it would give away");
+    assert_eq!(epochs(&world), before, "addresses do not move between drained nodes");
     world.node_down(2, 1);
     assert_eq!(held(&world), BTreeMap::from([(1, 6)]), "node 1 serves");
 }
@@ -407,7 +407,7 @@ fn a_site_applied_again_keeps_counters_calls_and_stations() {
     assert_eq!(world.agent("fay"), AgentState::NoPhone, "signed in by the site");
     world.leaves(call);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    assert_eq!(world.offered_to(waiting), None, "bob has left the site");
+    assert_eq!(world.offered_to(waiting), None, "bob was removed from the site");
     assert_eq!(world.apply_site(site_without_bob(), 2), Reply::Site { version: 3 });
     assert!(world.state(|state| !state.agents.contains_key(&agent_key("bob"))));
 }
@@ -435,7 +435,7 @@ fn extensions_that_leave_the_site_take_their_phones_along() {
     world.apply_site(changed, 1);
     assert_eq!(world.agent("bob"), AgentState::NoPhone);
     let shown = world.state(|state| state.agents[&agent_key("bob")].shown);
-    assert_eq!(shown, AgentState::NoPhone, "and the event says so");
+    assert_eq!(shown, AgentState::NoPhone, "the change is reported");
     let reply = world.register("1002", "desk", 60);
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
 }
@@ -468,7 +468,7 @@ fn the_secret_of_an_extension_leaves_the_site_with_it() {
     let key = secret_key(&tenant(), &Extension::from("1001"));
     let secret = |world: &World| world.copy.rows.get(Table::Secret, &key);
     assert_eq!(world.apply_site(site(), 1), Reply::Site { version: 2 });
-    assert_eq!(secret(&world), Some(vec![7]), "kept while it stays");
+    assert_eq!(secret(&world), Some(vec![7]), "retained while the extension exists");
     let mut changed = site();
     changed.extensions.remove(&Extension::from("1001"));
     let command =
@@ -482,7 +482,7 @@ fn passwords_hold_when_the_domain_is_corrected() {
     let first = site();
     let mut corrected = site();
     corrected.domain = "acme.test".to_string();
-    assert_eq!(corrected.realm(), "acme.test", "a site by itself");
+    assert_eq!(corrected.realm(), "acme.test", "without inheritance, the realm is the domain");
     corrected.inherit_realm(&first);
     assert_eq!(corrected.realm(), "acme.example");
     let mut again = site();
@@ -538,7 +538,7 @@ fn a_state_from_a_backup_ends_every_call_and_has_no_node() {
     }
     assert_eq!(world.cdrs().len(), 3);
     let left = world.state(|state| (state.nodes.len(), state.orphaned_legs.len(), state.calls.len()));
-    assert_eq!(left, (0, 0, 0), "nodes, legs to end, calls");
+    assert_eq!(left, (0, 0, 0), "nodes, orphaned legs, calls");
     assert!(world.state(|state| state.addresses.values().all(|row| row.holder.is_none())));
     assert_eq!(world.agent("amy"), AgentState::Ready);
     let figure = world.figure("support");

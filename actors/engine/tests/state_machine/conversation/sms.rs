@@ -73,7 +73,7 @@ fn a_redelivery_is_dropped_but_a_reused_reference_is_not() {
 #[test]
 fn an_opt_out_also_stops_what_is_in_the_outbox() {
     let mut world = world();
-    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else { panic!("it is within the limit") };
+    let Reply::Conversation(queued) = send(&mut world, NUMBER, 1_600) else { panic!("expected the message to be queued") };
     change(&mut world, ConversationChange::Sms(SmsChange::Stop(ACCOUNT.into(), NUMBER.parse().expect("a number"))));
     change(&mut world, ConversationChange::Claim { account: ACCOUNT.into(), max: 1, lease_ms: 1_000, resend: false });
     assert_eq!(
@@ -128,7 +128,7 @@ fn accepted_parts_and_their_receipts_outlast_an_attempt() {
     };
     for (error, status) in [(None, MessageStatus::Delivered), (Some("expired"), MessageStatus::Failed)] {
         let mut world = world();
-        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else { panic!("it is within the limit") };
+        let Reply::Conversation(queued) = send(&mut world, NUMBER, 100) else { panic!("expected the message to be queued") };
         let id = queued.message;
         let stored = |world: &World| read::message(&world.copy.rows, id).expect("stored");
         let settle = |result| ConversationChange::Settle(ACCOUNT.into(), id, result);

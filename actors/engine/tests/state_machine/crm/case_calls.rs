@@ -103,7 +103,7 @@ fn the_next_call_is_written_with_the_end_of_the_talk() {
     assert_eq!(world.cdr(call).summary.outcome(), Some("order"));
     let again = task(&world, id);
     assert_eq!((again.state, again.due), (TaskState::Again, at));
-    assert_eq!(check_counts(&world).total(), 1, "it is the same task");
+    assert_eq!(check_counts(&world).total(), 1, "the task is reused");
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn formulas_know_the_tasks_of_a_customer() {
     let new = NewTask { customer, number: None, ..wish(LEE) };
     crm(&mut world, CrmChange::Task(TaskChange::Add(new)));
     let site = world.state(|state| state.site(&tenant()).cloned());
-    let site = site.expect("a site is in force");
+    let site = site.expect("an applied site");
     let clock = site.clock(TimeMs(world.now));
     for (text, wanted) in [
         ("count(task, open and campaign == \"check\")", "1"),
@@ -159,7 +159,7 @@ fn formulas_know_the_tasks_of_a_customer() {
         let formula = Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"));
         assert!(formula.check(&*site).is_empty(), "{text}");
         let rows = &world.copy.rows;
-        let lee = read_customer(rows, &tenant(), &"lee".into()).expect("there");
+        let lee = read_customer(rows, &tenant(), &"lee".into()).expect("the customer exists");
         let needs = RequiredFacts::for_formulas(&site, [&formula]);
         let facts = CustomerFacts::load(rows, &site, lee, &needs);
         let value = formula.eval(&facts, &clock);

@@ -84,7 +84,7 @@ pub fn turn(world: &mut World, case: CaseId, state: CaseState) -> Reply {
 }
 
 pub fn case(world: &World, id: CaseId) -> Case {
-    read_case(&world.copy.rows, &tenant(), id).expect("the case is there")
+    read_case(&world.copy.rows, &tenant(), id).expect("the case exists")
 }
 
 pub fn cases_in(world: &World, list: CaseList) -> Vec<Case> {
@@ -135,12 +135,12 @@ fn end_of_a_talk_is_written_whole_or_not_at_all() {
     for wrong in wrong {
         let reply = crm(&mut world, CrmChange::EndTalk(Box::new(wrong.clone())));
         assert!(matches!(reply, Reply::Refused(_)), "{wrong:?}: {reply:?}");
-        assert_eq!(written(&world), before, "{wrong:?} left something");
+        assert_eq!(written(&world), before, "{wrong:?} was partly applied");
     }
 
     let index = world.index;
     let reply = crm(&mut world, CrmChange::EndTalk(Box::new(end())));
-    assert_eq!(world.index, index + 1, "it is one entry");
+    assert_eq!(world.index, index + 1, "a single log entry");
     let Reply::Case { id, .. } = reply else {
         panic!("no case was opened: {reply:?}");
     };
@@ -166,7 +166,7 @@ fn cases_and_answers_sort_the_customer_at_once() {
     ];
     let mut world = world(site);
     let segments = |world: &World| -> Vec<String> {
-        let lee = read_customer(&world.copy.rows, &tenant(), &"lee".into()).expect("there");
+        let lee = read_customer(&world.copy.rows, &tenant(), &"lee".into()).expect("the customer exists");
         lee.standing.segments.into_iter().collect()
     };
     assert_eq!(segments(&world), ["all"]);
@@ -183,7 +183,7 @@ fn cases_and_answers_sort_the_customer_at_once() {
     };
     let reply = crm(&mut world, CrmChange::EndTalk(Box::new(end)));
     assert_eq!(reply, Reply::Done);
-    let answer = world.cdr(call).summary.answer.expect("it is written down");
+    let answer = world.cdr(call).summary.answer.expect("the offer result is stored");
     assert_eq!(answer.result, OfferResult::Declined);
     assert_eq!(segments(&world), ["all", "waits"], "the outcome opens a case");
     let id = cases_in(&world, CaseList::All)[0].id;
@@ -280,11 +280,11 @@ fn record_comes_with_contact_figures_and_forced_outcome() {
             copy.apply(*meta, batch);
             !rows_of(&copy.rows, &[Table::Cdr]).is_empty()
         });
-        assert!(recorded, "the call has left a record");
+        assert!(recorded, "the call wrote a CDR");
         assert_eq!(rows_of(&copy.rows, &[Table::Interaction]).len(), 1);
         let state = copy.state.read();
         let last = state.agents[&agent_key("amy")].workplace.last.clone();
-        let last = last.expect("Amy has talked");
+        let last = last.expect("Amy's last call");
         assert!(last.call == call && last.awaits_outcome, "{last:?}");
         let key = (tenant(), Subject::Queue(queue_key("support").1));
         assert_eq!(state.figures[&key].tally, figure);
@@ -296,7 +296,7 @@ fn dates_are_told_once_and_after_a_takeover() {
     let mut world = world(site());
     let id = open(&mut world, for_lee("complaint"));
     assert_eq!(sum(&world, "complaint"), (1, 0));
-    let due = case(&world, id).content.due.expect("it has a date");
+    let due = case(&world, id).content.due.expect("a due date");
     assert_eq!(due, TimeMs(world.now + 2 * DAY_MS));
     world.advance(2 * DAY_MS - 4 * HOUR - 1);
     assert_eq!(told(&world, "case.reminder"), 0);
@@ -313,7 +313,7 @@ fn dates_are_told_once_and_after_a_takeover() {
     assert!(late.is_overdue() && late.next_date().is_none());
     assert_eq!(late.first_date(), Some(due.before(4 * HOUR)));
     world.advance(HOUR);
-    assert_eq!(told(&world, "case.overdue"), 1, "once is enough");
+    assert_eq!(told(&world, "case.overdue"), 1, "emitted only once");
 
     turn(&mut world, id, CaseState::Closed);
     assert_eq!(sum(&world, "complaint"), (0, 0));
@@ -322,7 +322,7 @@ fn dates_are_told_once_and_after_a_takeover() {
     let reopened = case(&world, id);
     assert_eq!((reopened.reopened, reopened.closed_at), (1, None));
     assert_eq!(reopened.content.due, Some(TimeMs(world.now + 2 * DAY_MS)));
-    assert_eq!(sum(&world, "complaint"), (1, 0), "it has a new date");
+    assert_eq!(sum(&world, "complaint"), (1, 0), "reopening sets a new due date");
 }
 
 #[test]
@@ -336,7 +336,7 @@ fn many_dates_at_once_are_told_in_portions() {
     }
     world.advance(HOUR);
     assert_eq!(told(&world, "case.overdue"), many);
-    let many = u64::try_from(many).expect("it is small");
+    let many = u64::try_from(many).expect("fits in u64");
     assert_eq!(sum(&world, "appointment"), (many, many));
 }
 
@@ -360,14 +360,14 @@ fn cases_of_an_owner_who_leaves_go_to_somebody_else() {
     world.advance(1);
     let left = cases_in(&world, CaseList::Owner(amys));
     let left: Vec<CaseId> = left.iter().map(|case| case.id).collect();
-    assert_eq!(left, [closed], "what is over stays as it was");
+    assert_eq!(left, [closed], "closed cases are not reassigned");
     let queue = CaseOwner::Queue("support".into());
     let given = cases_in(&world, CaseList::Owner(Some(queue.clone())));
     assert_eq!(given.len(), many - 1);
     assert_eq!(told(&world, "case.assigned"), many - 1);
     turn(&mut world, closed, CaseState::Open);
     let owner = case(&world, closed).content.owner;
-    assert_eq!(owner, Some(queue), "it is nobody's no longer");
+    assert_eq!(owner, Some(queue), "reopening reassigns the case");
 }
 
 #[test]
@@ -411,7 +411,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
     world.advance(4 * HOUR);
     turn(&mut world, id, CaseState::Open);
     let again = case(&world, id).step_due;
-    assert_eq!(again, Some(TimeMs(world.now + 3 * HOUR)), "as for a new one");
+    assert_eq!(again, Some(TimeMs(world.now + 3 * HOUR)), "reopening resets the step deadline");
 }
 
 #[test]
@@ -476,12 +476,12 @@ fn unknown_caller_gets_a_card_with_the_earlier_complaint() {
     let (id, call) = unknown_calls_again(&mut world);
     let meet = CrmChange::Meet { call, profile: profile("", &[UNKNOWN]) };
     let Reply::Customer { id: made, .. } = crm(&mut world, meet.clone()) else {
-        panic!("no customer was made");
+        panic!("no customer was created");
     };
     assert_eq!(world.row(call).customer.as_ref(), Some(&made));
     assert_eq!(case(&world, id).content.customer.as_ref(), Some(&made));
     let list = CaseList::Number(UNKNOWN.parse().expect("a number"));
-    assert!(cases_in(&world, list).is_empty(), "it is the customer's");
+    assert!(cases_in(&world, list).is_empty(), "the case moved to the customer");
     let again = crm(&mut world, meet.clone());
     assert!(matches!(refusal(&again), Rejection::Conflict(_)), "{again:?}");
     world.leaves(call);
@@ -541,7 +541,7 @@ fn cases_go_with_their_customer() {
     while crm(&mut world, delete()) == Reply::More {
         portions += 1;
     }
-    assert!(portions > 1, "one command does not do everything");
+    assert!(portions > 1, "deletion is batched");
     let left = rows_of(&world.copy.rows, &CASES);
     assert!(left.is_empty(), "{left:?}");
 }
@@ -579,7 +579,7 @@ fn formulas_know_the_cases_of_a_customer() {
         let formula = Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"));
         assert!(formula.check(&site).is_empty(), "{text}");
         let rows = &world.copy.rows;
-        let customer = read_customer(rows, &tenant(), &"lee".into()).expect("there");
+        let customer = read_customer(rows, &tenant(), &"lee".into()).expect("the customer exists");
         let needs = RequiredFacts::for_formulas(&site, [&formula]);
         let facts = CustomerFacts::load(rows, &site, customer, &needs);
         let value = formula.eval(&facts, &clock);

@@ -53,7 +53,7 @@ pub fn timeline(world: &World, id: &str) -> Vec<Interaction> {
     let prefix = keys::timeline(&tenant(), &CustomerId::from(id));
     let rows = world.copy.rows.scan(Table::Interaction, &prefix, None, usize::MAX);
     let rows = rows.iter().map(|(_, row)| decode_row(row));
-    rows.map(|row| row.expect("a contact of this version")).collect()
+    rows.map(|row| row.expect("a valid interaction")).collect()
 }
 
 fn field(world: &World, call: CallId, name: &str) -> Option<String> {
@@ -88,7 +88,7 @@ fn a_caller_is_known_before_the_offer() {
         let call = world.call(number, "4008");
         let row = world.row(call);
         assert_eq!(row.customer, Some(CustomerId::from("lee")));
-        assert_eq!(row.visit.expect("in the queue").priority, 100);
+        assert_eq!(row.visit.expect("a queue entry").priority, 100);
         assert_eq!(row.preferred, Some(AgentId::from("bob")));
         assert_eq!(field(&world, call, "tier").as_deref(), Some("vip"));
         let kinds: Vec<String> = world
@@ -133,7 +133,7 @@ fn the_end_of_a_call_writes_record_contact_and_customer_at_once() {
     let entries = world.index;
     assert_eq!(timeline(&world, "lee"), []);
     world.leaves(call);
-    let contact = timeline(&world, "lee").pop().expect("one contact");
+    let contact = timeline(&world, "lee").pop().expect("one interaction");
     let cdr = world.cdr(call);
     assert_eq!(contact.call, Some(call));
     assert_eq!((contact.at, contact.direction), (cdr.started_at, Direction::In));
@@ -143,10 +143,10 @@ fn the_end_of_a_call_writes_record_contact_and_customer_at_once() {
     assert_eq!(cdr.customer, Some(CustomerId::from("lee")));
     assert_eq!(cdr.id.index(), contact.id.index(), "one commit");
     assert!(cdr.id.index() > entries);
-    let lee = customer(&world, "lee").expect("still there");
+    let lee = customer(&world, "lee").expect("the customer exists");
     assert_eq!(lee.last_agent, Some(AgentId::from("amy")));
     assert_eq!(lee.last_contact_at, Some(cdr.ended_at));
-    assert_eq!(lee.version, 1, "a contact is no edit");
+    assert_eq!(lee.version, 1, "an interaction does not bump the version");
     let next = world.call(LEE, "4008");
     assert_eq!(world.row(next).preferred, Some(AgentId::from("amy")));
 }
@@ -197,9 +197,9 @@ fn a_customer_at_an_extension_is_known_by_its_outside_number() {
     };
     let row = arrives("1001", None);
     assert_eq!(row.customer, Some(CustomerId::from("lee")));
-    assert_eq!(row.visit.expect("in the queue").priority, 100);
+    assert_eq!(row.visit.expect("a queue entry").priority, 100);
     let row = arrives("1005", Some(WANG));
-    assert_eq!(row.customer, None, "the one who is called counts");
+    assert_eq!(row.customer, None, "the called number takes precedence");
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn an_edit_of_an_older_version_is_refused() {
         panic!("{made:?}");
     };
     assert!(id.as_str().starts_with("cust_"), "{id}");
-    assert_eq!(customer(&world, id.as_str()).expect("made").profile.id, id);
+    assert_eq!(customer(&world, id.as_str()).expect("the customer exists").profile.id, id);
 }
 
 #[test]
@@ -310,7 +310,7 @@ fn a_removed_customer_takes_the_timeline_along() {
     assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     assert_eq!(rows_of(&world.copy.rows, &CUSTOMERS), []);
     world.leaves(live);
-    assert_eq!(timeline(&world, "lee"), [], "nobody to hang it on");
+    assert_eq!(timeline(&world, "lee"), [], "the customer was deleted");
     assert_eq!(world.cdr(live).customer, Some(CustomerId::from("lee")));
 }
 
@@ -318,7 +318,7 @@ pub fn batch(offset: u64, ids: &[u64], last: bool) -> ImportBatch {
     ImportBatch {
         import: "file".to_string(),
         offset,
-        count: u64::try_from(ids.len()).expect("few"),
+        count: u64::try_from(ids.len()).expect("fits in u64"),
         restart: false,
         last,
         rows: ids.iter().map(|id| profile(&format!("c{id}"), &[&format!("+8610{:08}", id + 1_000)])).collect(),
@@ -335,7 +335,7 @@ pub fn batch(offset: u64, ids: &[u64], last: bool) -> ImportBatch {
 pub fn import(world: &mut World, batch: ImportBatch) -> ImportRow {
     match crm(world, CrmChange::Import(batch)) {
         Reply::Import(row) => row,
-        other => panic!("not taken in: {other:?}"),
+        other => panic!("import refused: {other:?}"),
     }
 }
 
@@ -345,7 +345,7 @@ fn an_import_repeats_nothing_and_leaves_no_gap() {
     let first = import(&mut world, batch(0, &[1, 2], false));
     assert_eq!((first.next, first.created), (2, 2));
     let rows = world.copy.rows.clone();
-    assert_eq!(import(&mut world, batch(0, &[1, 2], false)), first, "asked again");
+    assert_eq!(import(&mut world, batch(0, &[1, 2], false)), first, "a retry is idempotent");
     assert_eq!(rows_of(&rows, &CUSTOMERS), rows_of(&world.copy.rows, &CUSTOMERS));
     let gap = crm(&mut world, CrmChange::Import(batch(3, &[4], false)));
     assert!(refusal(&gap).to_string().contains("goes on at row 2"), "{gap:?}");
@@ -379,7 +379,7 @@ fn the_same_file_twice_gives_the_same_customers() {
 #[test]
 fn a_batch_that_is_too_large_or_miscounted_is_refused() {
     let mut world = World::new();
-    let most = u64::try_from(limits::IMPORT_ROWS).expect("few");
+    let most = u64::try_from(limits::IMPORT_ROWS).expect("fits in u64");
     let many: Vec<u64> = (0..=most).collect();
     let mut miscounted = batch(0, &[1], false);
     miscounted.count = 2;
@@ -412,15 +412,15 @@ fn a_copy_changes_only_what_its_source_has_changed() {
     let done = copied(&mut world, "Xian", "monday");
     assert_eq!((done.updated, done.mark.as_str()), (1, "monday"));
     let mut edited = customer(&world, "c1").expect("imported").profile;
-    assert_eq!(edited.name, "Name of c1", "the source knows no names");
+    assert_eq!(edited.name, "Name of c1", "the source has no name column");
     edited.fields.insert("city".to_owned(), "Wuhan".to_owned());
     put(&mut world, edited.clone());
     let done = copied(&mut world, "Xian", "tuesday");
     assert_eq!((done.updated, done.unchanged), (0, 1));
-    let kept = customer(&world, "c1").expect("still there").profile;
-    assert_eq!(kept, edited, "the source is as it was, so people are right");
+    let kept = customer(&world, "c1").expect("the customer exists").profile;
+    assert_eq!(kept, edited, "the source is unchanged, so the manual edit wins");
     copied(&mut world, "Lhasa", "friday");
-    let changed = customer(&world, "c1").expect("still there").profile;
+    let changed = customer(&world, "c1").expect("the customer exists").profile;
     assert_eq!(changed.fields["city"], "Lhasa");
 }
 
@@ -448,15 +448,15 @@ fn next_file_changes_only_what_it_says_anew() {
     edited.numbers.push(WANG.parse().expect("a number"));
     put(&mut world, edited.clone());
     assert_eq!(file(&mut world, LEE, "", false), 0);
-    let kept = customer(&world, "c1").expect("still there").profile;
-    assert_eq!(kept, edited, "the file says nothing new");
+    let kept = customer(&world, "c1").expect("the customer exists").profile;
+    assert_eq!(kept, edited, "the file is unchanged");
 
-    assert_eq!(file(&mut world, WANG, "", false), 1, "another number");
-    assert_eq!(fields(&world), edited.fields, "an empty cell says nothing");
+    assert_eq!(file(&mut world, WANG, "", false), 1, "the number changed");
+    assert_eq!(fields(&world), edited.fields, "an unchanged empty cell keeps the manual edit");
     file(&mut world, WANG, "Lhasa", false);
     assert_eq!(fields(&world)["city"], "Lhasa");
     file(&mut world, WANG, "", false);
-    assert_eq!(fields(&world).get("city"), None, "it came from the file");
+    assert_eq!(fields(&world).get("city"), None, "clearing the cell removes an imported value");
     put(&mut world, edited);
     file(&mut world, WANG, "", true);
     let left: Vec<String> = fields(&world).into_keys().collect();
@@ -479,12 +479,12 @@ fn tables_with_the_same_customers_undo_nothing_of_each_other() {
     };
     copied(&mut world, "people", "city", "Xian");
     assert_eq!(copied(&mut world, "billing", "balance", "5"), 1);
-    let mut edited = customer(&world, "c1").expect("copied").profile;
+    let mut edited = customer(&world, "c1").expect("synced").profile;
     edited.fields.insert("city".to_owned(), "Wuhan".to_owned());
     put(&mut world, edited.clone());
     assert_eq!(copied(&mut world, "people", "city", "Xian"), 0);
     assert_eq!(copied(&mut world, "billing", "balance", "5"), 0);
-    let kept = customer(&world, "c1").expect("still there").profile;
+    let kept = customer(&world, "c1").expect("the customer exists").profile;
     assert_eq!(kept, edited);
 }
 
@@ -500,7 +500,7 @@ fn old_imports_make_room() {
         import(&mut world, one);
     }
     let kept = rows_of(&world.copy.rows, &[Table::CustomerImport]);
-    assert_eq!(kept.len(), 2 * limits::IMPORTS_KEPT, "rows and their refused lines");
+    assert_eq!(kept.len(), 2 * limits::IMPORTS_KEPT, "import rows and their rejects");
 }
 
 #[test]
@@ -580,7 +580,7 @@ fn take(world: &mut World, step: Step) {
         Step::Import { ids, again } => {
             let mut one = batch(0, &[], true);
             one.restart = again;
-            one.count = u64::try_from(ids.len()).expect("few");
+            one.count = u64::try_from(ids.len()).expect("fits in u64");
             one.rows = ids.iter().map(|id| some_profile(*id, *id, 0)).collect();
             crm(world, CrmChange::Import(one));
         }
@@ -627,22 +627,22 @@ fn rows_fit(world: &World, removed: &BTreeSet<String>) {
         rows_of(rows, &[Table::Customer]).iter().map(|(_, _, row)| decode_row(row).expect("a customer")).collect();
     let numbers: usize = customers.iter().map(|one| one.profile.numbers.len()).sum();
     let indexed = rows_of(rows, &[Table::CustomerByNumber]).len();
-    assert_eq!(numbers, indexed, "a row for each number");
+    assert_eq!(numbers, indexed, "one index row per number");
     let names = customers.iter().flat_map(|one| {
         let profile = &one.profile;
         keys::by_names(&tenant(), &profile.name, &profile.id)
     });
-    assert_eq!(names.count(), rows_of(rows, &[Table::CustomerByName]).len(), "a row for each beginning of a name");
+    assert_eq!(names.count(), rows_of(rows, &[Table::CustomerByName]).len(), "one index row per name prefix");
     let contacts: Vec<Interaction> =
-        rows_of(rows, &[Table::Interaction]).iter().map(|(_, _, row)| decode_row(row).expect("a contact")).collect();
+        rows_of(rows, &[Table::Interaction]).iter().map(|(_, _, row)| decode_row(row).expect("an interaction")).collect();
     let calls: BTreeSet<CallId> = contacts.iter().filter_map(|one| one.call).collect();
-    assert_eq!(calls.len(), contacts.len(), "one contact of a call");
+    assert_eq!(calls.len(), contacts.len(), "one interaction per call");
     let matched = world.cdrs().into_iter().filter(|cdr| {
         let who = cdr.customer.as_ref();
         who.is_some_and(|who| !removed.contains(who.as_str()))
     });
     let kept = contacts.iter().filter(|one| !removed.contains(one.customer.as_str()));
-    assert_eq!(kept.count(), matched.count(), "a contact of each matched call");
+    assert_eq!(kept.count(), matched.count(), "an interaction for each matched call");
     crate::crm::segmentation::numbers_fit(world);
 }
 

@@ -37,7 +37,7 @@ const ID: &str = "C-anna-7";
 fn world() -> World {
     let mut site = house();
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").record = Some(RecordRule::Always);
+    support.expect("a configured queue").record = Some(RecordRule::Always);
     let campaigns = &mut site.records.campaigns;
     campaigns.insert("check".into(), CampaignSpec::default());
     let leads_on = AgentScriptChoice { label: "moves house".to_owned(), go: "why".to_owned() };
@@ -86,7 +86,7 @@ pub fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -
 pub fn begun(reply: Reply) -> ErasureId {
     match reply {
         Reply::Erasure { id } => id,
-        other => panic!("it did not begin: {other:?}"),
+        other => panic!("erasure refused: {other:?}"),
     }
 }
 
@@ -95,7 +95,7 @@ fn found(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
     let (person, site) = world.state(|state| {
         let person = state.erasures[&id].person.clone();
         let site = state.site(&tenant()).map(Arc::clone);
-        (person.expect("it goes on"), site.expect("it is in force"))
+        (person.expect("erasure in progress"), site.expect("an applied site"))
     });
     let (tenant, rows) = (tenant(), &world.copy.rows);
     let traces = SubjectScanner::new(&tenant, &site, &person);
@@ -212,7 +212,7 @@ fn no_row_names_somebody_who_was_erased() {
         let (unreached, places) = (state.unreached.len(), state.places.len());
         (unreached, places, state.callbacks.len(), state.messages.len())
     });
-    assert_eq!(kept, (1, 1, 1, 1), "she is everywhere");
+    assert_eq!(kept, (1, 1, 1, 1), "each table has a row for her");
 
     let (before, figures) = (world.cdrs(), world.figure("support"));
     let id = erase_as_previewed(&mut world, ID);
@@ -230,7 +230,7 @@ fn no_row_names_somebody_who_was_erased() {
     assert_eq!(world.figure("support"), figures);
     let record = world.cdr(served);
     assert_eq!((record.from.as_str(), record.to.as_str()), ("", "4008"));
-    let ben = read_customer(&world.copy.rows, &tenant(), &"ben".into()).expect("he stays");
+    let ben = read_customer(&world.copy.rows, &tenant(), &"ben".into()).expect("Ben is not erased");
     let words = "call [erased] if nobody answers";
     assert_eq!(ben.profile.fields["sister"], words);
     assert_eq!(ben.profile.name, "Ben, brother of [erased]");
@@ -249,14 +249,14 @@ fn live_call_ends_first_and_later_words_are_not_kept() {
     let id = begun(begins(&mut world, Some(ID), None));
     let refused = crm(&mut world, portion(id, &[], true));
     assert!(refusal(&refused).to_string().contains("waits for the end"));
-    assert!(world.is_live(call), "nobody is cut off");
+    assert!(world.is_live(call), "the call is not dropped");
     world.leaves(call);
     goes_on(&mut world, id);
     let note = Action::Note { call, agent: Some(agent_key("amy").1), text: "Anna Quill is angry".to_owned() };
     world.act(note);
     is_unnamed(&world, &[b"Anna Quill", ID.as_bytes()]);
     let again = crm(&mut world, portion(id, &[], true));
-    assert_eq!(again, Reply::Done, "a node that comes late does no harm");
+    assert_eq!(again, Reply::Done, "a late batch is harmless");
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn merged_customer_is_erased_under_each_id() {
     let id = begun(begins(&mut world, Some(ID), None));
     assert_eq!(crm(&mut world, portion(id, &[], true)), Reply::More);
     let again = begins(&mut world, Some(ID), None);
-    assert_eq!(begun(again), id, "one of the former ids is gone already");
+    assert_eq!(begun(again), id, "same erasure, although a former id is already deleted");
     goes_on(&mut world, id);
     is_unnamed(&world, &[ID.as_bytes(), b"C-quill", b"13800138000"]);
 }
@@ -329,7 +329,7 @@ fn merged_customer_is_erased_under_each_id() {
 fn held_recording_stays_until_it_is_released() {
     let mut world = world();
     let call = talk(&mut world);
-    let recording = world.cdr(call).recording.expect("it was recorded");
+    let recording = world.cdr(call).recording.expect("a recording");
     let change = |world: &mut World, change| world.propose(Command::Recording { tenant: tenant(), recording, change });
     let row = |world: &World, id: RecordingId| -> Option<RecordingRow> {
         let row = world.copy.rows.get(Table::Recording, &id.0.to_be_bytes());
@@ -376,10 +376,10 @@ fn somebody_who_is_no_customer_is_erased_by_number() {
     let unknown = begins(&mut world, Some("zoe"), None);
     assert!(matches!(refusal(&unknown), Rejection::NotFound(_)));
     let id = begun(begins(&mut world, None, Some(LEE)));
-    assert_eq!(begun(begins(&mut world, None, Some(LEE))), id, "once is enough");
+    assert_eq!(begun(begins(&mut world, None, Some(LEE))), id, "the request is idempotent");
     goes_on(&mut world, id);
     is_unnamed(&world, &[&LEE.as_bytes()[1..]]);
-    assert!(!naming(&world, &[ID.as_bytes()]).is_empty(), "others stay");
+    assert!(!naming(&world, &[ID.as_bytes()]).is_empty(), "other customers are untouched");
 }
 
 #[test]
@@ -414,7 +414,7 @@ fn cases_and_tasks_for_a_number_go_with_it() {
     let digits: u64 = LEE[1..].parse().expect("digits");
     is_unnamed(&world, &[&LEE.as_bytes()[1..], &digits.to_be_bytes()]);
     let left = |table: Table| world.copy.rows.scan(table, &[], None, usize::MAX).len();
-    assert_eq!(left(Table::Case), 1, "Anna still waits");
+    assert_eq!(left(Table::Case), 1, "Anna's case remains");
     assert_eq!((left(Table::Task), left(Table::TaskIndex)), (0, 0));
 }
 
@@ -498,7 +498,7 @@ fn reapplied_erasure_keeps_its_id_requester_and_client() {
 fn confirmation_waits_only_for_the_persons_archive_objects() {
     let mut world = world();
     let call = talk(&mut world);
-    let own = world.cdr(call).recording.expect("it was recorded");
+    let own = world.cdr(call).recording.expect("a recording");
     for (recording, name) in [(own, "own"), (RecordingId(1), "earlier")] {
         let object = ArchiveObject {
             name: name.to_owned(),

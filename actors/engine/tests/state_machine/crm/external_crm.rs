@@ -84,7 +84,7 @@ fn answers(world: &mut World, call: CallId, card: Option<ExternalContact>) -> Re
 }
 
 fn asked(world: &World, call: CallId) -> ScreenPop {
-    world.row(call).card.expect("there is a question")
+    world.row(call).card.expect("a screen-pop lookup")
 }
 
 fn customer(world: &World, id: &str) -> Option<Customer> {
@@ -96,7 +96,7 @@ fn owed(world: &World) -> Vec<(u64, CallId)> {
     let prefix = keys::write_backs(&tenant(), &CrmName::from("own"));
     let rows = world.copy.rows.scan(Table::Owed, &prefix, None, usize::MAX);
     let read = rows.iter().map(|(key, value)| {
-        let row: WriteBack = decode_row(value).expect("a row of this version");
+        let row: WriteBack = decode_row(value).expect("a valid row");
         (keys::parse_write_back(key).expect("a key").2, row.call)
     });
     read.collect()
@@ -107,16 +107,16 @@ fn the_card_of_an_unknown_caller_counts_from_the_first_ring() {
     let mut world = exchange();
     let call = world.call(LEE, "4008");
     assert!(asked(&world, call).is_wanted);
-    assert_eq!(world.offered_to(call), None, "the answer may come soon");
+    assert_eq!(world.offered_to(call), None, "the offer waits for the lookup");
     let reply = answers(&mut world, call, Some(lee()));
     assert!(matches!(reply, Reply::Customer { .. }), "{reply:?}");
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     let row = world.row(call);
     assert_eq!(row.customer, Some(CustomerId::from("7")));
-    assert_eq!(row.visit.expect("in the queue").priority, 100);
-    let lee = customer(&world, "7").expect("there is a copy");
+    assert_eq!(row.visit.expect("a queue entry").priority, 100);
+    let lee = customer(&world, "7").expect("a cached customer");
     assert_eq!(lee.profile.numbers, [LEE.parse().expect("a number")]);
-    assert_eq!(lee.fetched.expect("it was fetched").from, CrmName::from("own"));
+    assert_eq!(lee.fetched.expect("fetch metadata").from, CrmName::from("own"));
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn nobody_waits_for_a_system_that_does_not_answer() {
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
     // The response arrives while the phone rings, and takes effect if Amy does not answer.
     answers(&mut world, call, Some(lee()));
-    let visit = world.row(call).visit.expect("in the queue");
+    let visit = world.row(call).visit.expect("a queue entry");
     assert_eq!((visit.priority, visit.offers.len()), (100, 1));
     let other = world.call(WANG, "4008");
     answers(&mut world, other, None);
@@ -144,16 +144,16 @@ fn an_older_card_is_shown_while_a_new_one_is_awaited() {
     answers(&mut world, call, Some(lee()));
     world.leaves(call);
     let call = world.call(LEE, "4008");
-    assert!(!asked(&world, call).is_wanted, "the copy is new");
+    assert!(!asked(&world, call).is_wanted, "the cache is fresh");
     world.leaves(call);
     world.advance(CACHE_MS);
     let call = world.call(LEE, "4008");
     assert!(asked(&world, call).is_wanted);
-    let before = customer(&world, "7").expect("there is a copy");
+    let before = customer(&world, "7").expect("a cached customer");
     assert_eq!(world.row(call).customer, Some(before.profile.id.clone()));
     assert_eq!(world.offered_to(call).as_deref(), Some("bob"));
     answers(&mut world, call, None);
-    assert_eq!(customer(&world, "7"), Some(before), "with its age");
+    assert_eq!(customer(&world, "7"), Some(before), "unchanged, including the fetch time");
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn no_caller_is_kept_for_a_new_owner_who_is_not_at_work() {
     answers(&mut world, other, Some(wang));
     world.agent_answers(other);
     let call = world.call(LEE, "4008");
-    assert_eq!(world.offered_to(call), None, "Lee waits for bob, who talks");
+    assert_eq!(world.offered_to(call), None, "Lee waits for bob, who is on a call");
     let mut moved = lee();
     moved.profile.owner = Some(AgentId::from("cat"));
     answers(&mut world, call, Some(moved));
@@ -235,7 +235,7 @@ fn a_call_of_two_client_companies_is_told_to_neither() {
                 site.clients.insert("acme".into(), acme);
             }
             let own = site.crms.get_mut(&CrmName::from("own"));
-            own.expect("it is there").queues = [support].into();
+            own.expect("a configured CRM").queues = [support].into();
         });
         let call = world.call(LEE, "4008");
         world.leaves(call);
@@ -251,7 +251,7 @@ fn a_call_is_owed_once_after_its_last_wrap_up() {
     world.agent_answers(call);
     world.advance(5_000);
     world.leaves(call);
-    assert!(owed(&world).is_empty(), "bob wraps up");
+    assert!(owed(&world).is_empty(), "bob is in wrap-up");
     world.advance(10_000);
     let rows = owed(&world);
     assert_eq!(rows.len(), 1);

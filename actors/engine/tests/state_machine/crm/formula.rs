@@ -60,8 +60,8 @@ fn record(days_ago: u64, fields: [(&'static str, String); 2]) -> Texts {
 /// A synthetic customer whose attributes vary with `number`.
 fn customer(number: u64) -> Texts {
     let one_of = |texts: &[&str]| {
-        let count = u64::try_from(texts.len()).expect("a few");
-        let place = usize::try_from(number % count).expect("a few");
+        let count = u64::try_from(texts.len()).expect("fits in u64");
+        let place = usize::try_from(number % count).expect("fits in usize");
         texts[place].to_owned()
     };
     let purchases = (0..number % 6).map(|nth| {

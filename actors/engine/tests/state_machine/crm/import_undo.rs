@@ -32,11 +32,11 @@ fn file(rows: Vec<Profile>) -> ImportBatch {
 
 fn imported(world: &mut World, batch: ImportBatch) -> ImportRunId {
     world.advance(1);
-    import(world, batch).run.expect("it changed something")
+    import(world, batch).run.expect("the import changed rows")
 }
 
 fn run(world: &World, id: ImportRunId) -> ImportRun {
-    ImportRun::read(&world.copy.rows, &tenant(), id).expect("it has not expired")
+    ImportRun::read(&world.copy.rows, &tenant(), id).expect("an unexpired run")
 }
 
 fn journal(world: &World, id: ImportRunId) -> Vec<JournalEntry> {
@@ -48,7 +48,7 @@ fn journal(world: &World, id: ImportRunId) -> Vec<JournalEntry> {
 fn undo(world: &mut World, id: ImportRunId) -> Vec<UndoSkipReason> {
     crm(world, CrmChange::UndoImport(id));
     world.advance(2_000);
-    let (progress, left) = (run(world, id).undo.expect("it began"), journal(world, id));
+    let (progress, left) = (run(world, id).undo.expect("undo progress"), journal(world, id));
     assert_eq!((progress.remaining, progress.spared), (0, left.len() as u64));
     left.iter().map(|entry| entry.spared.expect("a reason")).collect()
 }
@@ -62,7 +62,7 @@ fn created_rows_go_and_overwritten_ones_return() {
     let mut world = World::new();
     imported(&mut world, file(vec![profile("lee", &[LEE])]));
     let snapshot = |world: &World| {
-        let lee = customer(world, "lee").expect("there");
+        let lee = customer(world, "lee").expect("the customer exists");
         let indexes = rows_of(&world.copy.rows, &[Table::CustomerByNumber, Table::CustomerByName]);
         (lee.profile, lee.copied, indexes)
     };
@@ -200,7 +200,7 @@ fn an_undo_resurrects_no_erased_person() {
         .map(|(customer, number)| erasure::begun(erasure::begins(&mut world, customer, number)));
     crm(&mut world, CrmChange::UndoImport(wrong));
     world.advance(5_000);
-    assert!(run(&world, wrong).is_undoing(), "it waits for the erasures");
+    assert!(run(&world, wrong).is_undoing(), "the undo waits for the erasures");
     for id in erasures {
         erasure::goes_on(&mut world, id);
     }

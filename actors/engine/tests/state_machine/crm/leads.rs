@@ -63,11 +63,11 @@ fn a_lead_makes_a_customer_of_an_unknown_caller() {
     let number = "+8613800138000".parse().expect("a number");
     let known = customers_by_number(&world.copy.rows, &tenant(), number);
     let [customer] = known.as_slice() else {
-        panic!("one customer with this number: {known:?}");
+        panic!("expected one customer with this number: {known:?}");
     };
     let id = Some(customer.profile.id.clone());
     let lead = read_record(&world.copy.rows, &tenant(), &kind(), &id_for_call(call));
-    let lead = lead.expect("there is a lead").content;
+    let lead = lead.expect("a lead").content;
     assert_eq!((&lead.customer, &world.row(call).customer), (&id, &id));
     assert_eq!(lead.fields["note"], "in May");
 }
@@ -122,10 +122,10 @@ fn a_lead_comes_onto_the_list_of_its_agent_on_its_day() {
     let again = world.call(LEE, "4008");
     world.agent_answers(again);
     assert_eq!(write(&mut world, again, "amy", ("next", "")), Reply::Done);
-    assert!(due(&world, "amy").is_empty(), "the day was taken out");
+    assert!(due(&world, "amy").is_empty(), "the follow-up date was cleared");
     assert_eq!(write(&mut world, again, "amy", ("interest", "hot")), Reply::Done);
     assert_eq!(texts(&world, again), None);
-    assert_eq!(texts(&world, call).expect("it stays")["interest"], "hot");
+    assert_eq!(texts(&world, call).expect("the original lead")["interest"], "hot");
 }
 
 #[test]
@@ -143,5 +143,5 @@ fn answers_that_agents_open_are_counted() {
         crm(&mut world, CrmChange::FaqOpened(format!("Why {n}?")));
     }
     let old = read_faq_usage(&world.copy.rows, &tenant(), "How long?");
-    assert_eq!(old.opened, 0, "its turn has come");
+    assert_eq!(old.opened, 0, "the stale entry was pruned");
 }

@@ -83,10 +83,10 @@ fn everything_of_a_customer_goes_over_in_one_commit() {
     let reply = merge(&mut world, "lee", "lea");
     let done = Reply::Customer { id: "lea".into(), version: 2 };
     assert_eq!(reply, done);
-    assert_eq!(merge(&mut world, "lee", "lea"), done, "it came again");
+    assert_eq!(merge(&mut world, "lee", "lea"), done, "a retry is idempotent");
 
     assert_eq!(customer(&world, "lee"), None);
-    let lea = customer(&world, "lea").expect("she stays");
+    let lea = customer(&world, "lea").expect("the surviving customer");
     let numbers = lea.profile.numbers.iter().map(ToString::to_string);
     assert_eq!(numbers.collect::<Vec<_>>(), [OTHER, LEE]);
     assert_eq!(lea.last_agent, world.cdr(call).agent);
@@ -104,7 +104,7 @@ fn everything_of_a_customer_goes_over_in_one_commit() {
     // Only one task per campaign stays open.
     let states = [of_lee, of_lea].map(|id| task(&world, id).state.is_open());
     assert_eq!(states, [false, true]);
-    let row = merged(&world, "lee").expect("the id leads on");
+    let row = merged(&world, "lee").expect("a merge redirect");
     assert!(!row.is_moving && row.into.as_str() == "lea", "{row:?}");
     check_counts(&world);
     numbers_fit(&world);
@@ -121,14 +121,14 @@ fn many_purchases_go_over_in_portions_that_go_on_alone() {
         buys(&mut world, "lee", &format!("P{number}"));
     }
     merge(&mut world, "lee", "lea");
-    assert_eq!(purchases(&world, "lea").len(), 50, "the first portion");
+    assert_eq!(purchases(&world, "lea").len(), 50, "the first batch");
     assert!(merged(&world, "lee").is_some_and(|row| row.is_moving));
     // The target is itself merged while records are still moving.
     merge(&mut world, "lea", "ann");
     world.advance(1);
     assert_eq!(purchases(&world, "ann").len(), 120);
     for from in ["lee", "lea"] {
-        let row = merged(&world, from).expect("the id leads on");
+        let row = merged(&world, from).expect("a merge redirect");
         assert!(!row.is_moving && row.into.as_str() == "ann", "{row:?}");
     }
     numbers_fit(&world);
@@ -136,7 +136,7 @@ fn many_purchases_go_over_in_portions_that_go_on_alone() {
     let delete = || CrmChange::Delete { customer: "ann".into() };
     while crm(&mut world, delete()) == Reply::More {}
     let tables = [Table::Customer, Table::Merged, Table::Record, Table::History];
-    assert_eq!(rows_of(&world.copy.rows, &tables), [], "nothing stays");
+    assert_eq!(rows_of(&world.copy.rows, &tables), [], "no rows remain");
 }
 
 #[test]
@@ -173,13 +173,13 @@ fn merging_goes_on_from_one_to_the_next_and_back() {
     }
     merge(&mut world, "lee", "lea");
     let ended = task(&world, of_lee);
-    assert!(!ended.state.is_open(), "one call is enough");
+    assert!(!ended.state.is_open(), "the duplicate task is closed");
     world.advance(60_000);
     merge(&mut world, "lea", "ann");
     let kept = task(&world, of_lee);
-    assert_eq!(kept.changed_at, ended.changed_at, "it grows no younger");
+    assert_eq!(kept.changed_at, ended.changed_at, "the closed task keeps its timestamp");
     for from in ["lee", "lea"] {
-        let row = merged(&world, from).expect("the id leads on");
+        let row = merged(&world, from).expect("a merge redirect");
         assert_eq!((row.into.as_str(), row.taken_with), ("ann", 3), "{from}");
     }
     let reply = merge(&mut world, "ann", "lee");
@@ -188,7 +188,7 @@ fn merging_goes_on_from_one_to_the_next_and_back() {
     crm(&mut world, anew);
     merge(&mut world, "ann", "lee");
     for from in ["lea", "ann"] {
-        let row = merged(&world, from).expect("the id leads on");
+        let row = merged(&world, from).expect("a merge redirect");
         assert_eq!(row.into.as_str(), "lee", "{from}");
     }
     assert_eq!(merged(&world, "lee"), None);
@@ -212,7 +212,7 @@ fn source_that_still_has_two_takes_no_number_away() {
     };
     assert_eq!(copied(&mut world, "Bonn"), (2, 0, 0));
     merge(&mut world, "c1", "c2");
-    let numbers = |world: &World| customer(world, "c2").expect("she stays").profile.numbers;
+    let numbers = |world: &World| customer(world, "c2").expect("the surviving customer").profile.numbers;
     let both = numbers(&world);
     assert_eq!(both.len(), 2);
     assert_eq!(copied(&mut world, "Berlin"), (0, 1, 1));
@@ -240,7 +240,7 @@ fn somebody_who_refuses_calls_is_called_at_no_number() {
     merge(&mut world, "lee", "lea");
     let number = OTHER.parse().expect("a number");
     let row = read_opt_out(&world.copy.rows, &tenant(), number);
-    assert_eq!(row.expect("it holds there too").why, "asked us");
+    assert_eq!(row.expect("the other number is opted out too").why, "asked us");
     assert!(!task(&world, of_lea).state.is_open());
     check_counts(&world);
 }

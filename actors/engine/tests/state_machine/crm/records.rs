@@ -49,7 +49,7 @@ fn records_are_checked_and_changed_by_version() {
     let sold = |price: &str| record("purchase", "P1", Some("lee"), &[("price", price)]);
     let at = |version| Reply::Record { id: "P1".into(), version };
     assert_eq!(put_record(&mut world, sold("499"), Some(0)), at(1));
-    assert_eq!(put_record(&mut world, sold("499"), None), at(1), "the same");
+    assert_eq!(put_record(&mut world, sold("499"), None), at(1), "unchanged content keeps its version");
     assert_eq!(put_record(&mut world, sold("450"), Some(1)), at(2));
     let late = put_record(&mut world, sold("1"), Some(1));
     assert!(refusal(&late).to_string().contains("at version 2"), "{late:?}");
@@ -62,7 +62,7 @@ fn records_are_checked_and_changed_by_version() {
         assert!(refusal(&reply).to_string().contains(words), "{reply:?}");
     }
     let Reply::Record { id, .. } = put_record(&mut world, record("lead", "", None, &[]), None) else {
-        panic!("a record without an id is given one");
+        panic!("expected a generated id");
     };
     assert!(id.as_str().starts_with("lead_"), "{id}");
     let delete = || CrmChange::DeleteRecord { kind: "purchase".into(), id: "P1".into() };
@@ -100,7 +100,7 @@ fn history_says_what_a_customer_was_and_who_wrote_it() {
         let then = as_of(&all, at).map(|version| match &version.content {
             VersionContent::Customer(profile) => profile.name.as_str(),
             VersionContent::Record(_) | VersionContent::Case(_) => {
-                panic!("a customer was asked for")
+                panic!("expected a customer version")
             }
         });
         assert_eq!(then, name, "at {at}");
@@ -118,10 +118,10 @@ fn history_is_bounded_by_number_and_age() {
         let sold = record("purchase", "P1", None, &[("price", &price)]);
         put_record(&mut world, sold, None);
     }
-    let kept = usize::try_from(VERSIONS_KEPT).expect("few");
+    let kept = usize::try_from(VERSIONS_KEPT).expect("fits in usize");
     assert_eq!(rows_of(&world.copy.rows, &HISTORY).len(), 2 * kept);
     let all = history(&world, &HistorySubject::Record("purchase".into(), "P1".into()));
-    assert_eq!(all.len(), kept + 1, "with the present one");
+    assert_eq!(all.len(), kept + 1, "including the current version");
     assert_eq!(all.last().map(|one| one.number), Some(6));
     world.check_every = 0;
     world.advance(2 * DAY_MS - 60_000);
@@ -155,7 +155,7 @@ fn removed_customer_takes_records_and_history_along() {
     assert_eq!(portions, 3, "ten records at a time");
     assert_eq!(rows_of(&world.copy.rows, &HISTORY), []);
     let left = rows_of(&world.copy.rows, &RECORDS);
-    assert_eq!(left.len(), 1, "products are nobody's");
+    assert_eq!(left.len(), 1, "products belong to no customer");
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn facts_are_typed_in_the_order_of_time_and_linked() {
         world.leaves(call);
     }
     let rows = &world.copy.rows;
-    let customer = read_customer(rows, &tenant(), &"lee".into()).expect("there");
+    let customer = read_customer(rows, &tenant(), &"lee".into()).expect("the customer exists");
     let facts = CustomerFacts::load(rows, &site, customer, &RequiredFacts::all(&site));
     assert!(matches!(facts.field("age"), Some(FieldValue::Number(_))));
     assert_eq!(facts.field("city"), Some(FieldValue::Text("Xian")));
@@ -264,8 +264,8 @@ fn facts_are_typed_in_the_order_of_time_and_linked() {
     assert_eq!(facts.field("tier"), None);
     let bought = facts.records(&"purchase".into());
     let ids: Vec<&str> = bought.iter().map(|one| one.content.id.as_str()).collect();
-    assert_eq!(ids, ["P2", "P1"], "by date, not by when they were made");
-    let product = facts.linked(&bought[0], "product").expect("it is there");
+    assert_eq!(ids, ["P2", "P1"], "ordered by date, not creation time");
+    let product = facts.linked(&bought[0], "product").expect("a linked product");
     let model = facts.value(product, "model");
     assert_eq!(model, Some(FieldValue::Text("Washer 7")));
     assert_eq!(facts.contacts.len(), 2);
@@ -339,7 +339,7 @@ fn formulas_know_a_customer_with_records_and_contacts() {
     ] {
         let formula = Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"));
         assert_eq!(formula.check(&site), [], "{text}");
-        let customer = read_customer(rows, &tenant(), &"lee".into()).expect("there");
+        let customer = read_customer(rows, &tenant(), &"lee".into()).expect("the customer exists");
         let needs = RequiredFacts::for_formulas(&site, [&formula]);
         let facts = CustomerFacts::load(rows, &site, customer, &needs);
         let value = formula.eval(&facts, &clock);

@@ -52,7 +52,7 @@ fn shop() -> Site {
 
 fn customer(world: &World, id: &str) -> Customer {
     let customer = read_customer(&world.copy.rows, &tenant(), &CustomerId::from(id));
-    customer.expect("the customer is there")
+    customer.expect("the customer exists")
 }
 
 /// A purchase record with a price of 499.
@@ -124,7 +124,7 @@ fn a_purchase_sorts_its_customer_at_once() {
     assert_eq!(values["money"], DerivedValue::Number(Number::from_int(998)));
     let change = CrmChange::DeleteRecord { kind: "purchase".into(), id: "P2".into() };
     assert_eq!(crm(&mut world, change), Reply::Done);
-    assert_eq!(sorted(&world, "lee").0, "", "it was taken back");
+    assert_eq!(sorted(&world, "lee").0, "", "the purchase was deleted");
     let customer = CustomerId::from("lee");
     assert_eq!(crm(&mut world, CrmChange::Delete { customer }), Reply::Done);
     numbers_fit(&world);
@@ -149,7 +149,7 @@ fn an_import_of_purchases_is_no_event_for_each_customer() {
     assert_eq!(told(&world), before);
     let (kind, id) = ("purchase".into(), "P2".into());
     crm(&mut world, CrmChange::DeleteRecord { kind, id });
-    assert_eq!(told(&world), before + 1, "a change by hand is told");
+    assert_eq!(told(&world), before + 1, "a manual change emits an event");
 }
 
 /// Rows written by an older release have no derived profile and are missing from the totals.
@@ -168,7 +168,7 @@ fn customers_of_an_older_program_are_counted_once() {
     }
     let counted = |world: &World| total_counts(&world.copy.rows, &tenant()).customers;
     buys(&mut world, "lee", "P1");
-    assert_eq!(counted(&world), 1, "something has happened to one");
+    assert_eq!(counted(&world), 1, "only the changed customer is counted");
     let customer = CustomerId::from("ann");
     assert_eq!(crm(&mut world, CrmChange::Delete { customer }), Reply::Done);
     assert_eq!(counted(&world), 1, "she was never counted");
@@ -204,7 +204,7 @@ fn a_tier_that_somebody_has_written_counts_first() {
         lee.tier = written.map(str::to_owned);
         put(&mut world, lee);
         let call = world.call(LEE, "4008");
-        let visit = world.row(call).visit.expect("in the queue");
+        let visit = world.row(call).visit.expect("a queue entry");
         assert_eq!(visit.priority, priority, "{written:?}");
         world.leaves(call);
     }
@@ -235,7 +235,7 @@ fn the_answer_to_an_offer_stands_in_contact_and_numbers() {
     let call = world.call(LEE, "4008");
     world.agent_answers(call);
     assert_eq!(world.act(answer(call, OfferResult::Taken)), Reply::Done);
-    assert_eq!(counted(&world), (None, None), "the talk may change it");
+    assert_eq!(counted(&world), (None, None), "not counted until the call ends");
     // The agent reattaches the same customer.
     let same = Some(CustomerId::from("lee"));
     let change = CrmChange::Attach { call, customer: same };
@@ -247,13 +247,13 @@ fn the_answer_to_an_offer_stands_in_contact_and_numbers() {
     assert_eq!(sorted(&world, "lee").0, "regular");
 
     assert_eq!(world.act(answer(call, OfferResult::Declined)), Reply::Done);
-    assert_eq!(counted(&world), (None, Some(1)), "it is corrected");
+    assert_eq!(counted(&world), (None, Some(1)), "the correction moves the count");
     assert_eq!(answered(&world), Some(OfferResult::Declined));
-    let given = world.cdr(call).summary.answer.expect("it is in the record");
+    let given = world.cdr(call).summary.answer.expect("the CDR has the offer result");
     assert_eq!(given.agent, Some(AgentId::from("amy")));
     let lee = customer(&world, "lee");
-    assert_eq!(lee.offered.expect("it is known").segment, "regular");
-    assert_eq!(sorted(&world, "lee").0, "regular tired", "by the contact");
+    assert_eq!(lee.offered.expect("an offer on record").segment, "regular");
+    assert_eq!(sorted(&world, "lee").0, "regular tired", "the declined offer adds a segment");
     numbers_fit(&world);
 
     world.advance(10_000);
@@ -269,7 +269,7 @@ fn site_of(world: &World) -> Arc<Site> {
 }
 
 fn sorting(world: &World) -> SegmentationRow {
-    read_segmentation(&world.copy.rows, &tenant()).expect("sorting has begun")
+    read_segmentation(&world.copy.rows, &tenant()).expect("segmentation has started")
 }
 
 fn sort(world: &mut World, step: SegmentationStep) -> Reply {
@@ -313,7 +313,7 @@ fn sort_all(world: &mut World) -> usize {
             return portions;
         }
     }
-    unreachable!("the last portion ends it")
+    unreachable!("the last batch returns")
 }
 
 /// Imports `customers` customers, each with `points` equal to its index.
@@ -337,7 +337,7 @@ fn other_rules_sort_everybody_anew_in_portions() {
     assert_eq!(world.apply_site(shop(), 1), Reply::Site { version: 2 });
     let first = begin(&world);
     assert_eq!(sort(&mut world, first.clone()), Reply::Done);
-    assert_eq!(refusal(&sort(&mut world, first)), &Rejection::Stale, "twice");
+    assert_eq!(refusal(&sort(&mut world, first)), &Rejection::Stale, "a duplicate begin");
 
     let portion = next_portion(&world);
     assert_eq!(portion.changes.len(), SORTED_AT_ONCE);
@@ -347,10 +347,10 @@ fn other_rules_sort_everybody_anew_in_portions() {
     buys(&mut world, "c1", "P2");
     let step = SegmentationStep::Portion(portion);
     assert_eq!(sort(&mut world, step.clone()), Reply::Done);
-    assert_eq!(sorted(&world, "c1").0, "regular", "that is newer");
+    assert_eq!(sorted(&world, "c1").0, "regular", "the newer result wins");
     numbers_fit(&world);
     let again = sort(&mut world, step.clone());
-    assert_eq!(refusal(&again), &Rejection::Stale, "by another node");
+    assert_eq!(refusal(&again), &Rejection::Stale, "a duplicate batch from another node");
     let old = CrmChange::Sort { site_version: 1, step };
     assert_eq!(refusal(&crm(&mut world, old)), &Rejection::Stale);
 
@@ -427,7 +427,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
         let best = customers_in(&world.copy.rows, &tenant(), "best", None, usize::MAX);
         best.len()
     };
-    assert_eq!(best(&world), 0, "nobody knows yet who is");
+    assert_eq!(best(&world), 0, "no thresholds yet");
     sort_all(&mut world);
     assert!((57..=63).contains(&best(&world)), "{}", best(&world));
     for (points, wanted) in [("1000", "best"), ("10", "")] {
@@ -452,7 +452,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
     };
     let (before, now) = (row.round, wanted(&world));
     assert!(!before.covers(&now));
-    assert_eq!(before.rules, now.rules, "a round under way is ended first");
+    assert_eq!(before.rules, now.rules, "same rules, so a running round finishes first");
     sort_all(&mut world);
     let row = sorting(&world);
     assert_eq!(row.looked, looked + 1);
@@ -477,19 +477,19 @@ fn key_field_is_effective_only_while_it_is_confirmed() {
     };
     let confirm = || CrmChange::Confirm("lee".into(), "region".to_owned());
     writes(&mut world, "north");
-    assert_eq!(open(&world), ["region"], "a program has written it");
+    assert_eq!(open(&world), ["region"], "set through the API");
     assert_eq!(crm(&mut world, confirm()), Reply::Done);
     assert!(customer(&world, "lee").standing.is_complete());
     writes(&mut world, "north");
-    assert!(open(&world).is_empty(), "it is the same");
+    assert!(open(&world).is_empty(), "the value is unchanged");
     writes(&mut world, "south");
-    assert_eq!(open(&world), ["region"], "another value");
+    assert_eq!(open(&world), ["region"], "the value changed");
     assert_eq!(crm(&mut world, confirm()), Reply::Done);
     numbers_fit(&world);
 
     world.now += 31 * DAY_MS;
     sort_all(&mut world);
-    assert_eq!(open(&world), ["region"], "it was confirmed long ago");
+    assert_eq!(open(&world), ["region"], "the confirmation expired");
     assert_eq!(total_counts(&world.copy.rows, &tenant()).effective, 0);
     put(&mut world, profile("lee", &[LEE]));
     let reply = crm(&mut world, confirm());
@@ -536,6 +536,6 @@ fn a_million_standings_take_less_than_a_minute() {
     }
     times.sort_by(f64::total_cmp);
     let usual = times[times.len() / 2];
-    println!("{} portions, usually {usual:.2} ms", times.len());
+    println!("{} batches, median {usual:.2} ms", times.len());
     assert!(usual < 5.0, "{usual:.2} ms");
 }

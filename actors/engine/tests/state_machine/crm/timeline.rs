@@ -55,7 +55,7 @@ fn imported_contact_counts_for_segments_and_in_no_figure() {
     let mut world = cases::world(site);
     cases::talked(&mut world);
     let lee = |world: &World| read_customer(&world.copy.rows, &tenant(), &"lee".into());
-    let before = lee(&world).expect("there");
+    let before = lee(&world).expect("the customer exists");
     assert!(before.standing.segments.is_empty());
     let counted = [Table::Cdr, Table::Figure, Table::Interval];
     let figures = rows_of(&world.copy.rows, &counted);
@@ -72,7 +72,7 @@ fn imported_contact_counts_for_segments_and_in_no_figure() {
     let forged = crm(&mut world, CrmChange::Import(file(&of_call)));
     assert!(matches!(forged, Reply::Refused(_)), "{forged:?}");
     assert_eq!(timeline(&world, "lee"), [of_call, past]);
-    let after = lee(&world).expect("there");
+    let after = lee(&world).expect("the customer exists");
     assert!(after.standing.segments.contains("often"));
     assert_eq!(after.last_contact_at, before.last_contact_at);
     assert_eq!(rows_of(&world.copy.rows, &counted), figures);

@@ -45,7 +45,7 @@ fn draft_becomes_a_case_when_the_agent_leaves_the_talk() {
     let call = cases::talked(&mut world);
     types(&mut world, call, "It");
     types(&mut world, call, "It leaks");
-    assert!(cases_in(&world, CaseList::All).is_empty(), "Amy is still writing");
+    assert!(cases_in(&world, CaseList::All).is_empty(), "Amy is still typing");
     // Her browser closes, and the leader fails over.
     world.copy = Copy::restored(&world.copy.rows);
     world.advance(20 * MINUTE);
@@ -68,7 +68,7 @@ fn note_that_is_typed_on_stays_one_note() {
     let note = |text: &str| Some(CaseChange::Edit(CaseEdit { case: id, note: text.to_owned(), ..CaseEdit::default() }));
     keeps(&mut world, call, note("The cust"));
     world.advance(20 * MINUTE);
-    assert_eq!(case(&world, id).notes.len(), 1, "Amy has left the talk");
+    assert_eq!(case(&world, id).notes.len(), 1, "Amy's wrap-up has ended");
     for _ in 0..2 {
         keeps(&mut world, call, note("The customer waits"));
     }
@@ -96,7 +96,7 @@ fn draft_is_written_if_the_call_is_lost() {
     let id = open(&mut world, for_lee("repair"));
     let begun = crm(&mut world, CrmChange::CallFor(AgentId::from("amy"), id));
     let Reply::Call { call, .. } = begun else {
-        panic!("nobody is called: {begun:?}");
+        panic!("no call was placed: {begun:?}");
     };
     world.run();
     let phone = world.leg_at(call, "sip:1001@desk");
@@ -149,7 +149,7 @@ fn call_for_a_case_keeps_the_promise_to_call() {
     let stranger = crm(&mut world, calls("nobody"));
     refusal(&stranger);
     let Reply::Call { call, .. } = crm(&mut world, calls("amy")) else {
-        panic!("nobody is called");
+        panic!("no call was placed");
     };
     let again = crm(&mut world, calls("amy"));
     refusal(&again);
@@ -159,7 +159,7 @@ fn call_for_a_case_keeps_the_promise_to_call() {
     let phone = world.leg_at(call, "sip:1001@desk");
     world.answers(call, phone);
     let customer = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
-    assert!(case(&world, id).content.call_back.is_some(), "it still rings");
+    assert!(case(&world, id).content.call_back.is_some(), "not answered yet");
     world.answers(call, customer.id);
     world.advance(MINUTE);
     world.ends(call, customer.id, Cause::NORMAL);

@@ -102,7 +102,7 @@ fn forced_wrap_up_lasts_until_an_outcome_is_chosen() {
     let mut world = world(OutcomeRule::Forced);
     let call = talked(&mut world);
     world.advance(30_000);
-    assert_eq!(world.agent("amy"), AgentState::WrapUp, "time alone is not enough");
+    assert_eq!(world.agent("amy"), AgentState::WrapUp, "the timer does not end it");
     for early in [Action::Ready { agent: amy() }, Action::EndWrapUp { agent: amy() }] {
         let reply = world.act(early);
         assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
@@ -183,7 +183,7 @@ fn figures_count_the_outcome_that_holds() {
     world.agent_answers(call);
     world.act(chosen(call, "order"));
     for subject in &subjects {
-        assert!(counted(&world, subject).is_empty(), "the call goes on");
+        assert!(counted(&world, subject).is_empty(), "the call is still live");
     }
     world.leaves(call);
     // The outcome counts in the interval in which the call ended, whenever it is chosen.
@@ -231,7 +231,7 @@ fn phone_chooses_an_outcome_by_its_place() {
     let call = talked(&mut world);
     for wrong in ["*160", "*164"] {
         let code = world.call("1001", wrong);
-        assert!(!world.is_live(code), "the tone says no, and the call ends");
+        assert!(!world.is_live(code), "the call ends after the error tone");
         assert_eq!(recorded(&world, call), None);
     }
     world.call("1001", "*163");

@@ -24,7 +24,7 @@ fn ringing_phone_is_called_anew_once_it_is_free() {
     let due = reconcile_plan(Some(&world.row(call)), &world.seen[&call]);
     assert!(due.contains(&Effect::End(first, Cause::ELSEWHERE)), "{due:?}");
     let calls = |one: &Effect| matches!(one, Effect::Invite(_));
-    assert!(!due.iter().any(calls), "a phone with one line is busy: {due:?}");
+    assert!(!due.iter().any(calls), "a single-line phone would still be busy: {due:?}");
     world.run();
     let again = world.far_leg(call);
     assert_ne!(again, first);
@@ -187,7 +187,7 @@ fn call_for_help_stands_until_a_supervisor_reacts() {
         world.state(|state| state.agents[&key].workplace.clone())
     };
     assert_eq!(world.act(help("he shouts")), Reply::Done);
-    let wanted = stands(&world).help.expect("she calls");
+    let wanted = stands(&world).help.expect("a help request");
     assert_eq!(wanted.queue.map(|queue| queue.to_string()).as_deref(), Some("support"));
     assert_eq!(world.act(message("I am with you")), Reply::Done);
     let after = stands(&world);

@@ -101,7 +101,7 @@ fn number_of_the_site_takes_emergencies_only_if_it_may() {
     assert_eq!(plant.word(call), "ringing");
     assert!(rung(&plant, call).is_empty());
     let outside = plant.call("1001", "0112");
-    assert_eq!(rung(&plant, outside), [A], "for an outside line");
+    assert_eq!(rung(&plant, outside), [A], "the trunk prefix reaches the public service");
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn on_full_trunks_the_youngest_other_call_makes_room() {
     let cdr = world.cdr(first);
     assert_eq!(cdr.cause, Cause::PREEMPTED);
     assert_eq!(rung(&world, call), [A]);
-    assert_eq!(in_use(&world, "a"), 1, "the far end never counts too many");
+    assert_eq!(in_use(&world, "a"), 1, "the channel limit is never exceeded");
 
     // An emergency call never preempts another: it is sent anyway, and the carrier decides.
     let second = world.call("1002", "112");
@@ -215,7 +215,7 @@ fn on_full_trunks_the_youngest_other_call_makes_room() {
 fn an_emergency_does_not_wait_for_the_call_that_makes_room() {
     let mut site = no_route(2);
     site.trunks.remove(&TrunkName::from("b"));
-    site.trunks.get_mut(&TrunkName::from("a")).expect("it is there").cps = 0;
+    site.trunks.get_mut(&TrunkName::from("a")).expect("a configured trunk").cps = 0;
     let mut world = World::with_site(site);
     world.register("1008", "desk", 3_600);
     world.phones.insert("sip:1008@desk".into(), Phone::Answers);
@@ -267,7 +267,7 @@ fn without_ports_the_youngest_call_at_the_address_makes_room() {
     assert!(world.is_live(old) && world.is_live(elsewhere));
     world.advance(limits::EMERGENCY_WAIT_MS);
     assert_eq!(rung(&world, call), [A, B]);
-    assert!(world.is_live(old), "no more than needed made room");
+    assert!(world.is_live(old), "no more calls are preempted than necessary");
 }
 
 #[test]
@@ -280,7 +280,7 @@ fn an_emergency_call_tries_every_way_and_begins_again() {
     world.advance(limits::EMERGENCY_AGAIN_MS);
     assert_eq!(rung(&world, call), [A, B, A, B]);
     world.advance(limits::EMERGENCY_AGAIN_MS);
-    assert_eq!(rung(&world, call).len(), 4, "the next pause is longer");
+    assert_eq!(rung(&world, call).len(), 4, "the backoff has grown");
     world.phones.insert(B.into(), Phone::Answers);
     world.advance(limits::EMERGENCY_AGAIN_MS);
     assert_eq!(world.word(call), "bridged");
@@ -294,7 +294,7 @@ fn a_refused_emergency_call_goes_on_with_few_attempts() {
     world.phones.insert(A.into(), Phone::Refuses(503));
     let call = world.call("1001", "112");
     world.advance(limits::EMERGENCY_RING_MS - 1);
-    assert!(world.is_live(call), "it is not given up");
+    assert!(world.is_live(call), "still retrying");
     let attempts = rung(&world, call).len();
     assert!((50..70).contains(&attempts), "{attempts}");
 }
@@ -331,7 +331,7 @@ fn no_emergency_call_is_refused_but_only_the_first_end_others() {
         help
     });
     assert_eq!(live(&world), 0);
-    let (last, first) = own.split_last().expect("there are six");
+    let (last, first) = own.split_last().expect("six calls");
     assert_eq!(world.cdr(*last).cause, Cause::PREEMPTED);
     let mut stay = first.iter().chain(&others);
     assert!(stay.all(|help| world.is_live(*help)));
@@ -345,7 +345,7 @@ fn nobody_is_cut_off_who_talks_with_an_emergency_service() {
     world.phones.insert(A.into(), Phone::Answers);
     let talks: Vec<CallId> = (0..4).map(|_| world.call("1001", "112")).collect();
     let help = world.call("1002", "112");
-    assert_eq!(rung(&world, help), [A], "the far end decides");
+    assert_eq!(rung(&world, help), [A], "sent anyway; the carrier decides");
     assert!(talks.iter().all(|talk| world.word(*talk) == "bridged"));
 }
 
@@ -368,7 +368,7 @@ fn stolen_password_does_not_occupy_the_whole_emergency_service() {
 fn callers_of_another_exchange_find_room_for_help_too() {
     let mut site = one_way_out(1);
     let old = site.trunks.get_mut(&TrunkName::from("b"));
-    old.expect("it is there").may_dial_out = true;
+    old.expect("a configured trunk").may_dial_out = true;
     let mut world = World::with_site(site);
     let finds_room = |world: &mut World| {
         let talk = world.call("via-a", "4008");
@@ -394,7 +394,7 @@ fn emergencies_one_after_the_other_end_few_calls() {
     let device = device.expect("a fixed device");
     site.extensions.insert("1003".into(), device);
     site.trunks.remove(&TrunkName::from("b"));
-    site.trunks.get_mut(&TrunkName::from("a")).expect("it is there").cps = 0;
+    site.trunks.get_mut(&TrunkName::from("a")).expect("a configured trunk").cps = 0;
     let mut world = World::with_site(site);
     let ended = |world: &mut World, from: &str| {
         let talk = world.call("via-a", "4008");
@@ -408,10 +408,10 @@ fn emergencies_one_after_the_other_end_few_calls() {
     };
     let by_one = (0..10).filter(|_| ended(&mut world, "1001")).count();
     assert_eq!(by_one, limits::EMERGENCY_ROOM as usize);
-    assert!(ended(&mut world, "1002"), "others may still do it");
+    assert!(ended(&mut world, "1002"), "other extensions have their own budget");
     let devices = ["1090", "1003"].into_iter().cycle().take(10);
     let by_devices = devices.filter(|device| ended(&mut world, device)).count();
-    assert_eq!(by_devices, limits::EMERGENCY_ROOM as usize, "in all");
+    assert_eq!(by_devices, limits::EMERGENCY_ROOM as usize, "fixed devices share one budget");
     world.advance(limits::USAGE_WINDOW_MS);
     assert!(ended(&mut world, "1001"), "after an hour");
 }
@@ -420,9 +420,9 @@ fn emergencies_one_after_the_other_end_few_calls() {
 fn refusals_are_foreseen_so_that_they_need_no_record() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1001"));
-    spec.expect("the site has it").calls_out = Some(1);
+    spec.expect("a configured extension").calls_out = Some(1);
     let out = site.trunks.get_mut(&TrunkName::from("out"));
-    out.expect("the site has it").channels = 2;
+    out.expect("a configured trunk").channels = 2;
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
     let foreseen = |world: &World, from: &str, to: &str| {
@@ -474,8 +474,8 @@ fn emergency_call_goes_on_over_its_own_channel() {
     world.set_phase(call, leg, LegPhase::Gone);
     world.observe(call, vec![refused_by_one_address(leg)]);
     world.run();
-    assert_eq!(rung(&world, call), [A, A], "another address of the host");
-    assert!(world.is_live(other), "it did not have to make room");
+    assert_eq!(rung(&world, call), [A, A], "the host's next address");
+    assert!(world.is_live(other), "no call is preempted");
 }
 
 #[test]
@@ -507,14 +507,14 @@ fn emergency_service_that_calls_back_rings_through_for_an_hour() {
         world.leaves(call);
         is_rung
     };
-    assert!(!is_rung(&mut world, "+4930555"), "the mailbox takes it");
+    assert!(!is_rung(&mut world, "+4930555"), "the call goes to voicemail");
     let help = world.call("1001", "112");
     world.leaves(help);
     for on in [false, true] {
         let extension = Extension::from("1001");
         world.act(Action::DoNotDisturb { extension, on });
         assert!(is_rung(&mut world, "+4930555"), "do not disturb: {on}");
-        assert!(!is_rung(&mut world, "1002"), "that is a colleague");
+        assert!(!is_rung(&mut world, "1002"), "internal calls are not exempt");
     }
     world.advance(limits::EMERGENCY_CALLED_BACK_MS);
     assert!(!is_rung(&mut world, "+4930555"), "after an hour");
@@ -536,7 +536,7 @@ fn an_emergency_call_goes_on_when_its_node_dies() {
 fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1001"));
-    spec.expect("the site has it").calls_out = Some(2);
+    spec.expect("a configured extension").calls_out = Some(2);
     let mut world = World::with_site(site);
     let calls: Vec<CallId> = (0..2)
         .map(|n| {
@@ -590,16 +590,16 @@ fn live_calls_have_a_limit_and_refusals_fill_no_disk() {
     };
     let recorded = refused(&mut world, limits::CROWDED_RECORDED);
     assert_eq!(recorded.0, limits::CROWDED_RECORDED as usize);
-    assert_eq!(refused(&mut world, 50), recorded, "the others are only counted");
+    assert_eq!(refused(&mut world, 50), recorded, "further refusals are only counted");
     let told = world.events().into_iter();
     let told = told.filter(|event| event.kind == "extension.unusual" && event.entity == "1001");
     assert_eq!(told.count(), 1);
     assert_eq!(unusual(&world, "1001"), Some(UsageAnomaly::Crowded));
 
     let help = invite(&mut world, "1001", "112");
-    assert!(matches!(help, Reply::Call { .. }), "an emergency passes");
+    assert!(matches!(help, Reply::Call { .. }), "emergency calls are exempt");
     let colleague = invite(&mut world, "1002", "4008");
-    assert!(matches!(colleague, Reply::Call { .. }), "others have their own");
+    assert!(matches!(colleague, Reply::Call { .. }), "the limit is per extension");
     world.in_bulk(|world| {
         for _ in 0..=limits::CALLS_PER_EXTENSION {
             let reply = invite(world, "1090", "4008");

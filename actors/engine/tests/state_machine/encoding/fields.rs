@@ -19,7 +19,7 @@ use crate::harness::{World, site};
 fn decoded(bytes: &[u8]) -> Value {
     let mut rest = bytes;
     let value = rmpv::decode::read_value(&mut rest).expect("MessagePack");
-    assert!(rest.is_empty(), "all of it");
+    assert!(rest.is_empty(), "no trailing bytes");
     value
 }
 
@@ -33,7 +33,7 @@ fn fields<'v>(value: &'v mut Value, path: &[&str]) -> &'v mut Vec<(Value, Value)
             let (_, value) = found.unwrap_or_else(|| panic!("no field {name}"));
             fields(value, rest)
         }
-        (other, _) => panic!("no record: {other}"),
+        (other, _) => panic!("not a record: {other}"),
     }
 }
 
@@ -43,9 +43,9 @@ fn changed<T: Serialize + DeserializeOwned>(record: &T, change: impl FnOnce(&mut
     let mut value = decoded(&before);
     change(&mut value);
     let mut bytes = Vec::new();
-    rmpv::encode::write_value(&mut bytes, &value).expect("into memory");
+    rmpv::encode::write_value(&mut bytes, &value).expect("writing to a Vec succeeds");
     assert_ne!(bytes, before);
-    decode_row(&bytes).expect("still a record of its type")
+    decode_row(&bytes).expect("the modified record decodes")
 }
 
 /// Adds fields that a newer release might have: a number, a string, and a nested record.
@@ -62,7 +62,7 @@ fn add_unknown(fields: &mut Vec<(Value, Value)>) {
 fn remove(fields: &mut Vec<(Value, Value)>, name: &str) {
     let before = fields.len();
     fields.retain(|(key, _)| key.as_str() != Some(name));
-    assert_eq!(fields.len() + 1, before, "{name} was there");
+    assert_eq!(fields.len() + 1, before, "no field {name}");
 }
 
 fn waiting_call() -> CallRow {
@@ -90,7 +90,7 @@ fn a_missing_field_of_a_call_has_its_default() {
         remove(fields(row, &["visit"]), "music");
     });
     assert!(row.greeting.take().is_some());
-    let visit = row.visit.as_mut().expect("it waits");
+    let visit = row.visit.as_mut().expect("a queue entry");
     assert!(visit.music.take().is_some());
     assert_eq!(read, row);
 }

@@ -164,6 +164,6 @@ fn tables_keep_their_numbers() {
         (113, "tombstone"),
     ];
     for one in kept {
-        assert!(numbers.contains(&one), "{one:?} is in keys on disk");
+        assert!(numbers.contains(&one), "{one:?} is part of keys on disk");
     }
 }

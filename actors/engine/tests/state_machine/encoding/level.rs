@@ -70,12 +70,12 @@ fn a_level_comes_into_force_when_every_node_reads_it() {
     up(&mut world, 2, 2, NEXT);
     assert!(is_conflict(&world.propose(raise())));
     world.node_down(3, 1);
-    assert!(is_conflict(&world.propose(raise())), "it may come back");
+    assert!(is_conflict(&world.propose(raise())), "a down node may rejoin");
     assert_eq!(in_force(&world), FEATURE_LEVEL);
     world.act(Action::Forget { node: NodeId(3) });
     assert_eq!(world.propose(raise()), Reply::Done);
     assert_eq!(in_force(&world), NEXT);
-    assert_eq!(world.propose(raise()), Reply::Done, "once is enough");
+    assert_eq!(world.propose(raise()), Reply::Done, "raising again is a no-op");
     let told = world.events();
     let told = told.iter().filter(|event| event.kind == "cluster.raised");
     assert_eq!(told.count(), 2, "once for each level");
@@ -127,7 +127,7 @@ fn a_command_of_a_later_level_is_refused_as_unreadable() {
     let mut world = World::new();
     let mut rows = world.copy.rows.clone();
     let meta = strowger_model::ports::RowsRead::get(&rows, Table::Meta, META_KEY);
-    let meta: MetaRow = decode_row(&meta.expect("written")).expect("of this version");
+    let meta: MetaRow = decode_row(&meta.expect("a meta row")).expect("a valid row");
     let below = MetaRow { feature_level: Command::Tick.feature_level() - 1, ..meta };
     rows.replace(Table::Meta, META_KEY, encode_row(&below));
     assert_eq!(world.propose(Command::Tick), Reply::Done);

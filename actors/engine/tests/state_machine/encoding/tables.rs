@@ -111,7 +111,7 @@ fn retention_page_lists_every_table() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/operators/retention.md");
     let page = std::fs::read_to_string(&file).expect("the page");
     let (before, rest) = page.split_once(HEADER).expect("the table");
-    let (listed, after) = rest.split_once("\n\n").expect("its end");
+    let (listed, after) = rest.split_once("\n\n").expect("a blank line after the table");
     if releases::is_recording() {
         return std::fs::write(file, format!("{before}{HEADER}{expected}\n\n{after}")).expect("the page is writable");
     }

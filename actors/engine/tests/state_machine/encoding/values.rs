@@ -62,9 +62,9 @@ fn returns<T: Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::De
     let mut bytes = vec![b'S'];
     encode_into(&value, &mut bytes);
     assert_eq!(encode(&value), bytes[1..]);
-    assert_eq!(decode::<T>(&bytes[1..]).expect("just written"), value);
+    assert_eq!(decode::<T>(&bytes[1..]).expect("named encoding decodes"), value);
     let in_order = encode_positional(&value);
-    assert_eq!(decode::<T>(&in_order).expect("just written"), value);
+    assert_eq!(decode::<T>(&in_order).expect("positional encoding decodes"), value);
 }
 
 #[test]

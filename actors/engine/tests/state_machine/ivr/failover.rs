@@ -89,7 +89,7 @@ fn has_spoken(world: &mut World) -> CallId {
     passes(world, call);
     world.advance(3_000);
     passes(world, call);
-    let saves = world.row(call).replicating_recording().expect("it is to be saved");
+    let saves = world.row(call).replicating_recording().expect("a recording awaits replication");
     let kept = Observation::SoundKept {
         leg: world.caller_leg(call),
         recording: saves.recording,
@@ -106,7 +106,7 @@ type Way = (&'static str, fn(&mut World) -> CallId);
 
 const STEPS: &[Way] = &[
     ("menu", |world| world.call("+4930555", "5000")),
-    ("half typed digits", |world| {
+    ("partial digits", |world| {
         let call = world.call("+4930555", "5001");
         let typed = Observation::DigitsTyped { leg: world.caller_leg(call), prompt: 1, digits: "47".to_string() };
         world.observe(call, vec![typed]);
@@ -114,20 +114,20 @@ const STEPS: &[Way] = &[
     }),
     ("look-up", |world| world.call("+4930555", "5002")),
     ("say", |world| world.call("+4930555", "5003")),
-    ("question of a recording", |world| world.call("+4930555", "5004")),
+    ("recording prompt", |world| world.call("+4930555", "5004")),
     ("recording", |world| {
         let call = world.call("+4930555", "5004");
         passes(world, call);
         call
     }),
-    ("choice behind a recording", has_spoken),
-    ("greeting of a mailbox", |world| {
+    ("recording review menu", has_spoken),
+    ("voicemail greeting", |world| {
         let call = world.call("1005", "1002");
         world.advance(limits::NO_ANSWER_MS);
         call
     }),
     ("message", leaves_message),
-    ("choice in a mailbox", |world| {
+    ("voicemail menu", |world| {
         let message = leaves_message(world);
         world.advance(3_000);
         world.leaves(message);
@@ -147,7 +147,7 @@ const STEPS: &[Way] = &[
         hangs_up(world, call, agent);
         call
     }),
-    ("secret digits in a talk", |world| {
+    ("secure DTMF capture", |world| {
         let call = world.call("+4930555", "4008");
         world.agent_answers(call);
         let agent = world.far_leg(call);

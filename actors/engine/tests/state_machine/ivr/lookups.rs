@@ -73,7 +73,7 @@ fn found(state: &str) -> MenuAnswer {
 fn asked(world: &World, call: CallId) -> (LookupRequest, u32) {
     let row = world.row(call);
     let guided = row.ivr().expect("the caller is in a flow");
-    let question = guided.asks.clone().expect("something is looked up");
+    let question = guided.asks.clone().expect("a lookup is pending");
     (question, guided.run.prompt)
 }
 
@@ -126,7 +126,7 @@ fn another_node_asks_again_after_a_death() {
 fn only_wanted_values_stay_with_the_call() {
     let mut site = house();
     let order = site.flows.get_mut(&FlowName::from("order"));
-    let order = order.expect("the site has it");
+    let order = order.expect("configured flow");
     order.steps.insert(2, look_up("{state}"));
     let mut world = world(site);
     let call = world.call("+4930555", "5001");
@@ -134,7 +134,7 @@ fn only_wanted_values_stay_with_the_call() {
     let (_, prompt) = asked(&world, call);
     answers(&mut world, call, prompt, found("lost"));
     let values = world.row(call).ivr().map(|own| own.run.values.clone());
-    let values = values.expect("the second look-up is under way");
+    let values = values.expect("the second lookup is pending");
     assert!(!values.contains_key("password"), "{values:?}");
     assert_eq!(asked(&world, call).0.key, "lost");
     // A result that lacks a field clears the value from the previous lookup.
@@ -156,7 +156,7 @@ fn values_of_an_earlier_key_are_not_taken_for_another() {
             step.unknown = None;
         }
         let known = site.flows.get_mut(&FlowName::from("known"));
-        known.expect("the site has it").steps.insert(1, second);
+        known.expect("configured flow").steps.insert(1, second);
         let mut world = world(site);
         let call = world.call("+4930555", "5002");
         let (_, prompt) = asked(&world, call);

@@ -125,10 +125,10 @@ pub fn types(world: &mut World, call: CallId, keys: &str) {
         answer = answering.push_digit(key, Some(&expects));
     }
     let answer = answer.or_else(|| answering.on_timeout(&expects));
-    let prompt = world.row(call).ivr().expect("as before").run.prompt;
-    match answer.expect("a pause ends it") {
+    let prompt = world.row(call).ivr().expect("the caller is in the IVR").run.prompt;
+    match answer.expect("the timeout completes the input") {
         CollectedInput::Answer(answer) => answers(world, call, prompt, answer),
-        CollectedInput::Secret(digits) => panic!("{digits:?} are to be checked first"),
+        CollectedInput::Secret(digits) => panic!("{digits:?} must be validated first"),
     }
 }
 
@@ -187,7 +187,7 @@ fn another_node_asks_again_and_keeps_earlier_digits() {
     let row = world.row(call);
     assert_ne!(row.owner, before.owner);
     assert_eq!(heard(&world, call), CODE);
-    let run = &row.ivr().expect("heard").run;
+    let run = &row.ivr().expect("the caller is in the IVR").run;
     assert_eq!(run.values["order"], "1234");
     types(&mut world, call, SECRET);
     assert_eq!(place(&world, call), "queue support");
@@ -218,7 +218,7 @@ fn digits_of_half_an_answer_outlive_the_node() {
     let row = world.row(call);
     let half = Observation::DigitsTyped {
         leg: row.caller().expect("there is a caller").id,
-        prompt: row.ivr().expect("heard").run.prompt,
+        prompt: row.ivr().expect("the caller is in the IVR").run.prompt,
         digits: "12".to_string(),
     };
     world.observe(call, vec![half.clone()]);
@@ -252,18 +252,18 @@ fn callers_go_on_when_the_site_changes() {
     assert_eq!(heard(&world, secret), CODE);
     let mut site = house();
     let main = site.menus.remove(&MenuName::from("main"));
-    site.menus.insert("welcome".into(), main.expect("the site has it"));
+    site.menus.insert("welcome".into(), main.expect("configured menu"));
     site.numbers.insert("5000".into(), number(menu("welcome")));
     let order = site.flows.get_mut(&FlowName::from("order"));
     let open = DigitRule::Any { least: 1, most: 8, into: "order".to_string() };
-    order.expect("the site has it").steps[3] = ask(ORDER, open, IvrTarget::HangUp);
+    order.expect("configured flow").steps[3] = ask(ORDER, open, IvrTarget::HangUp);
     assert_eq!(world.apply_site(site, 1), Reply::Site { version: 2 });
     let begin = world.log.len();
     types(&mut world, secret, SECRET);
-    assert!(!is_logged(&world, begin, SECRET), "it was typed as a code");
-    assert_eq!(heard(&world, secret), HELLO, "the flow begins anew");
+    assert!(!is_logged(&world, begin, SECRET), "the digits were entered as a secret code");
+    assert_eq!(heard(&world, secret), HELLO, "the flow restarts");
     types(&mut world, renamed, "1");
-    assert_eq!(heard(&world, renamed), MENU, "as the number leads now");
+    assert_eq!(heard(&world, renamed), MENU, "rerouted to the number's new target");
     types(&mut world, renamed, "1");
     assert_eq!(place(&world, renamed), "queue support");
 }
@@ -274,14 +274,14 @@ fn keys_of_a_menu_do_not_refuse_the_recording() {
     site.recordings.notice = Some(BlobId([9; 32]));
     site.recordings.refuse_key = DtmfDigit::parse('9');
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").record = Some(RecordRule::Always);
+    support.expect("configured queue").record = Some(RecordRule::Always);
     let mut world = world(site);
     world.sign_in("amy");
     let call = world.call("anonymous", "4008");
     world.agent_answers(call);
-    let nine = DtmfDigit::parse('9').expect("a key");
+    let nine = DtmfDigit::parse('9').expect("valid DTMF digit");
     let means = |world: &World| world.state(|state| state.accepts_dtmf(&state.calls[&call], nine));
-    assert!(means(&world), "while they talk");
+    assert!(means(&world), "while bridged");
     let amy = world.far_leg(call);
     refer(&mut world, call, amy, "5000");
     assert_eq!(heard(&world, call), MENU);
@@ -293,7 +293,7 @@ fn answer_to_an_earlier_prompt_changes_nothing() {
     let mut world = world(house());
     let call = world.call("+4930555", "5000");
     types(&mut world, call, "9");
-    let one = DtmfDigit::parse('1').map(MenuAnswer::Key).expect("a key");
+    let one = DtmfDigit::parse('1').map(MenuAnswer::Key).expect("valid DTMF digit");
     answers(&mut world, call, 1, one.clone());
     assert_eq!(heard(&world, call), MENU);
     answers(&mut world, call, 2, one);
@@ -326,10 +326,10 @@ fn callers_who_leave_or_are_let_go_have_a_record() {
 fn house_with_ways() -> Site {
     let mut site = house();
     site.hours.insert("office".into(), Default::default());
-    let support = site.numbers.get_mut("4008").expect("the site has it");
+    let support = site.numbers.get_mut("4008").expect("configured number");
     support.hours = Some(("office".into(), AfterHoursAction::To(menu("main"))));
     let sales = site.queues.get_mut(&QueueName::from("sales"));
-    sales.expect("the site has it").treatment.unstaffed = Some(menu("main"));
+    sales.expect("configured queue").treatment.unstaffed = Some(menu("main"));
     let nobody = RingGroupSpec {
         members: vec![Extension::from("1005")],
         otherwise: Some(menu("main")),
@@ -366,7 +366,7 @@ fn house_with_a_circle(change: impl FnOnce(&mut Site)) -> World {
     let mut site = house();
     let main = site.menus.get_mut(&MenuName::from("main"));
     let sales = DtmfDigit::parse('4').map(|key| (key, IvrTarget::To(queue("sales"))));
-    main.expect("the site has it").keys.extend(sales);
+    main.expect("configured menu").keys.extend(sales);
     change(&mut site);
     world(site)
 }
@@ -375,7 +375,7 @@ fn house_with_a_circle(change: impl FnOnce(&mut Site)) -> World {
 fn callers_are_asked_anew_each_time_a_queue_leads_back() {
     let mut world = house_with_a_circle(|site| {
         let sales = site.queues.get_mut(&QueueName::from("sales"));
-        sales.expect("the site has it").treatment.unstaffed = Some(menu("main"));
+        sales.expect("configured queue").treatment.unstaffed = Some(menu("main"));
     });
     let call = world.call("+4930555", "5000");
     let mut before = 0;
@@ -387,14 +387,14 @@ fn callers_are_asked_anew_each_time_a_queue_leads_back() {
         world.advance(1);
         types(&mut world, call, "4");
     }
-    assert!(!world.is_live(call), "a machine may press the key");
+    assert!(!world.is_live(call), "the prompt limit ends an automated caller's loop");
 }
 
 #[test]
 fn callers_keep_their_turn_on_the_way_through_a_menu() {
     let mut world = house_with_a_circle(|site| {
         let sales = site.queues.get_mut(&QueueName::from("sales"));
-        let sales = sales.expect("the site has it");
+        let sales = sales.expect("configured queue");
         sales.treatment.max_wait = Some((60_000, menu("main")));
     });
     let first = world.call("1001", "4009");
@@ -425,7 +425,7 @@ fn a_party_comes_back_whom_a_flow_leads_to_nobody() {
     let mut world = world(site);
     let (call, _, called) = talk(&mut world, "1001", "1002");
     refer(&mut world, call, called, "5002");
-    assert_eq!(world.word(call), "bridged", "no phone is there");
+    assert_eq!(world.word(call), "bridged", "the target has no registered phone");
 }
 
 #[test]
@@ -458,14 +458,14 @@ fn site_that_leads_silent_callers_in_circles_is_found() {
     };
     let leads = |site: &mut Site, otherwise: IvrTarget| {
         let main = site.menus.get_mut(&MenuName::from("main"));
-        main.expect("the site has it").otherwise = otherwise;
+        main.expect("configured menu").otherwise = otherwise;
     };
-    assert_eq!(way(&|_| {}), None, "the key of a menu may lead back to it");
+    assert_eq!(way(&|_| {}), None, "a loop that needs DTMF input is allowed");
     let to_itself = way(&|site| leads(site, IvrTarget::To(menu("main"))));
     assert_eq!(to_itself.as_deref(), Some("menu:main menu:main"));
     let through_queue = way(&|site| {
         let sales = site.queues.get_mut(&QueueName::from("sales"));
-        sales.expect("the site has it").treatment.max_wait = Some((60_000, menu("main")));
+        sales.expect("configured queue").treatment.max_wait = Some((60_000, menu("main")));
     });
     let named = Some("menu:main queue:sales menu:main");
     assert_eq!(through_queue.as_deref(), named);

@@ -59,7 +59,7 @@ fn served(spec: SecureDtmfSpec) -> (World, CallId, LegId, LegId) {
 
 fn served_at(mut site: Site) -> (World, CallId, LegId, LegId) {
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").record = Some(RecordRule::Always);
+    support.expect("configured queue").record = Some(RecordRule::Always);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 36_000);
     world.sign_in("amy");
@@ -76,8 +76,8 @@ fn by_command(call: CallId, secret: Option<&str>) -> Action {
 
 fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
-    let (prompt, _) = row.prompt().expect("somebody is asked");
-    let answered = Observation::MenuAnswered { leg: row.prompted_leg().expect("somebody is asked"), prompt, answer };
+    let (prompt, _) = row.prompt().expect("a prompt is active");
+    let answered = Observation::MenuAnswered { leg: row.prompted_leg().expect("a prompt is active"), prompt, answer };
     world.observe(call, vec![answered]);
     world.run();
 }
@@ -87,7 +87,7 @@ fn judged(world: &World, call: CallId, digits: &str) -> SecretVerdict {
     let expects = world.state(|state| state.expected_input(&state.calls[&call]));
     match expects {
         Some(ExpectedInput::Secret(asked)) => asked.validate(&digits.to_string().into()),
-        other => panic!("{other:?} is awaited"),
+        other => panic!("expected secret input, got {other:?}"),
     }
 }
 
@@ -95,7 +95,7 @@ fn types(world: &mut World, call: CallId, digits: &str) {
     let answer = match judged(world, call, digits) {
         _ if digits.is_empty() => MenuAnswer::Silence,
         SecretVerdict::Known(answer) => answer,
-        SecretVerdict::Asks(question) => panic!("{question:?} is asked"),
+        SecretVerdict::Asks(question) => panic!("unexpected lookup {question:?}"),
     };
     answers(world, call, answer);
 }
@@ -112,7 +112,7 @@ fn agents_learn_only_whether_secret_digits_are_right() {
         for by_phone in [true, false] {
             let (mut world, call, caller, amy) = served(card());
             let tape = world.seen[&call].tape.clone();
-            assert!(tape.is_some(), "the talk is recorded");
+            assert!(tape.is_some(), "the call is recorded");
             if by_phone {
                 dials(&mut world, call, amy, CODE);
             } else {
@@ -120,7 +120,7 @@ fn agents_learn_only_whether_secret_digits_are_right() {
                 world.run();
             }
             for digits in typed {
-                let (prompt, _) = world.row(call).prompt().expect("the caller is asked");
+                let (prompt, _) = world.row(call).prompt().expect("the caller is prompted");
                 let question = Audio::MenuPrompt(QUESTION, prompt);
                 assert_eq!(hears(&world, call, caller), question);
                 assert!(matches!(hears(&world, call, amy), Audio::Music(_)));
@@ -130,7 +130,7 @@ fn agents_learn_only_whether_secret_digits_are_right() {
             }
             assert_eq!(hears(&world, call, caller), Audio::Bridge(amy));
             assert_eq!(hears(&world, call, amy), Audio::Bridge(caller));
-            assert_eq!(world.seen[&call].tape, tape, "it goes on by itself");
+            assert_eq!(world.seen[&call].tape, tape, "recording resumes automatically");
             hangs_up(&mut world, call, caller);
             let cdr = world.cdr(call);
             let given = cdr.summary.secrets.iter();
@@ -140,7 +140,7 @@ fn agents_learn_only_whether_secret_digits_are_right() {
             assert_eq!(given.collect::<Vec<_>>(), wanted);
             let talks = cdr.segments.iter();
             let talks = talks.filter(|one| one.kind == SegmentKind::Talk).count();
-            assert_eq!(talks, 1, "it is one talk: {:?}", cdr.segments);
+            assert_eq!(talks, 1, "a single talk segment: {:?}", cdr.segments);
         }
     }
 }
@@ -158,7 +158,7 @@ fn a_place_that_knows_the_customer_is_asked() {
     ] {
         dials(&mut world, call, amy, CODE);
         let wrong = SecretVerdict::Known(MenuAnswer::Code { is_right: false });
-        assert_eq!(judged(&world, call, WRONG), wrong, "nobody is asked");
+        assert_eq!(judged(&world, call, WRONG), wrong, "rejected without a lookup");
         match judged(&world, call, RIGHT) {
             SecretVerdict::Asks(question) => {
                 assert_eq!(question.key.reveal(), format!("+4930555/{RIGHT}"));
@@ -204,7 +204,7 @@ fn the_question_ends_when_it_is_taken_back_or_a_party_leaves() {
         // Digits still in flight are ignored.
         let late = Observation::MenuAnswered {
             leg: caller,
-            prompt: prompt.expect("the caller was asked").0,
+            prompt: prompt.expect("the caller was prompted").0,
             answer: MenuAnswer::Code { is_right: true },
         };
         world.observe(call, vec![late]);
@@ -221,19 +221,19 @@ fn the_question_ends_when_it_is_taken_back_or_a_party_leaves() {
 fn only_people_of_the_house_ask_for_secret_digits() {
     let (mut world, call, caller, amy) = served(card());
     dials(&mut world, call, caller, CODE);
-    assert_eq!(world.word(call), "bridged", "a caller cannot");
+    assert_eq!(world.word(call), "bridged", "the caller cannot start a capture");
     let reply = world.act(by_command(call, Some("pin")));
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     world.observe(call, vec![held(caller, true)]);
     world.run();
     let reply = world.act(by_command(call, None));
     let is_refused = matches!(refusal(&reply), Rejection::Conflict(_));
-    assert!(is_refused, "the caller hears nothing on hold");
+    assert!(is_refused, "a caller on hold cannot hear the prompt");
     world.observe(call, vec![held(caller, false)]);
     world.run();
     dials(&mut world, call, amy, CODE);
     let reply = world.act(by_command(call, None));
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "once");
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "a capture is already running");
     // The feature code is ignored unless the site configures a capture.
     let mut world = phones();
     let (call, _, called) = talk(&mut world, "1001", "1002");
@@ -249,8 +249,8 @@ fn the_result_is_told_by_a_tone_that_ends() {
     dials(&mut world, call, amy, CODE);
     let row = world.row(call);
     let answered = Observation::MenuAnswered {
-        leg: row.prompted_leg().expect("the caller is asked"),
-        prompt: row.prompt().expect("the caller is asked").0,
+        leg: row.prompted_leg().expect("the caller is prompted"),
+        prompt: row.prompt().expect("the caller is prompted").0,
         answer: MenuAnswer::Code { is_right: true },
     };
     // The owner never reports the end of the tone.
@@ -268,9 +268,9 @@ fn secret_digits_do_not_refuse_the_recording() {
     site.recordings.notice = Some(BlobId([9; 32]));
     site.recordings.refuse_key = DtmfDigit::parse('9');
     let (mut world, call, _, amy) = served_at(site);
-    let nine = DtmfDigit::parse('9').expect("a key");
+    let nine = DtmfDigit::parse('9').expect("valid DTMF digit");
     let means = |world: &World| world.state(|state| state.accepts_dtmf(&state.calls[&call], nine));
-    assert!(means(&world), "while they talk");
+    assert!(means(&world), "while bridged");
     dials(&mut world, call, amy, CODE);
     assert!(!means(&world));
 }
@@ -285,6 +285,6 @@ fn a_hold_that_begins_meanwhile_counts_afterwards() {
     // No tone is played to Amy's phone, so wait for the timeout.
     world.advance(limits::SECRET_TOLD_MS);
     let row = world.row(call);
-    assert_eq!(row.secure_dtmf_requester(), None, "the talk goes on");
-    assert!(row.held_since.is_some(), "and she holds the caller");
+    assert_eq!(row.secure_dtmf_requester(), None, "the capture is over");
+    assert!(row.held_since.is_some(), "the caller is on hold");
 }

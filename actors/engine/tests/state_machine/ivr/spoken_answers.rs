@@ -54,7 +54,7 @@ fn heard(world: &World, call: CallId) -> Audio {
 }
 
 pub fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
-    let (prompt, _) = world.row(call).prompt().expect("the caller is asked");
+    let (prompt, _) = world.row(call).prompt().expect("the caller is prompted");
     let leg = world.caller_leg(call);
     let answered = Observation::MenuAnswered { leg, prompt, answer };
     world.observe(call, vec![answered]);
@@ -62,7 +62,7 @@ pub fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
 }
 
 fn press(world: &mut World, call: CallId, key: char) {
-    let key = DtmfDigit::parse(key).expect("a key");
+    let key = DtmfDigit::parse(key).expect("valid DTMF digit");
     answers(world, call, MenuAnswer::Key(key));
 }
 
@@ -75,7 +75,7 @@ fn speaks(world: &mut World, call: CallId, ms: u64) {
 
 /// Reports the recording as replicated, with the result of silence detection.
 fn kept(world: &mut World, call: CallId, is_silent: bool) -> RecordingId {
-    let saves = world.row(call).replicating_recording().expect("it is to be saved");
+    let saves = world.row(call).replicating_recording().expect("a recording awaits replication");
     let kept =
         Observation::SoundKept { leg: world.caller_leg(call), recording: saves.recording, is_safe: true, is_silent };
     world.observe(call, vec![kept]);
@@ -100,10 +100,10 @@ fn words_of_a_caller_are_recorded_and_the_flow_goes_on() {
     let mut world = world(house(record(Some(owner))));
     let call = world.call("+4930555", "5001");
     assert!(matches!(heard(&world, call), Audio::MenuPrompt(..)));
-    assert_eq!(world.seen[&call].tape, None, "the question is not recorded");
+    assert_eq!(world.seen[&call].tape, None, "the prompt is not recorded");
     answers(&mut world, call, MenuAnswer::Silence);
     assert!(matches!(heard(&world, call), Audio::Mailbox(MailboxAudio::Tone, _)));
-    let tape = world.seen[&call].tape.clone().expect("it is recorded");
+    let tape = world.seen[&call].tape.clone().expect("recording has started");
     assert_eq!(tape.silence_ms, Some(4_000));
     world.advance(3_000);
     // Only # ends the recording.
@@ -159,7 +159,7 @@ fn callers_hear_their_words_again_before_a_mailbox_gets_them() {
     let second = kept(&mut world, call, false);
     let rows = recordings(&world);
     assert_eq!(rows.iter().map(|row| row.id).collect::<Vec<_>>(), [second]);
-    assert_eq!(messages(&world), 0, "the caller has not agreed yet");
+    assert_eq!(messages(&world), 0, "the caller has not confirmed yet");
     press(&mut world, call, '#');
     assert_eq!(messages(&world), 1);
     assert_eq!(place(&world, call), "queue support");
@@ -178,7 +178,7 @@ fn a_caller_who_speaks_anew_and_says_nothing_leaves_no_answer() {
     press(&mut world, call, '#');
     kept(&mut world, call, true);
     let row = world.row(call);
-    let guided = row.ivr().expect("the caller is asked again");
+    let guided = row.ivr().expect("the caller is reprompted");
     assert_eq!(guided.run.values.get("complaint"), None);
     assert!(recordings(&world).is_empty());
 }
@@ -187,7 +187,7 @@ fn a_caller_who_speaks_anew_and_says_nothing_leaves_no_answer() {
 fn leaves_word_for_support(next: &str) -> Site {
     let mut site = house(record(Some(RecordingOwner::Mailbox("support".into()))));
     let flow = site.flows.get_mut(&FlowName::from("complaint"));
-    flow.expect("the site has it").steps[1] = FlowStep::Go(IvrTarget::To(queue(next)));
+    flow.expect("configured flow").steps[1] = FlowStep::Go(IvrTarget::To(queue(next)));
     site
 }
 
@@ -209,7 +209,7 @@ fn an_agent_hears_the_message_of_a_caller_who_was_served() {
             let mut rows = state.callbacks.values();
             rows.find_map(|row| row.state.call())
         });
-        let offer = offer.expect("amy is asked");
+        let offer = offer.expect("the voicemail is offered to amy");
         let leg = world.leg_at(offer, "sip:1001@desk");
         world.answers(offer, leg);
         assert!(matches!(hears(&world, offer, leg), Audio::Replay(..)));
@@ -234,11 +234,11 @@ fn a_place_in_another_queue_replaces_the_callback_for_a_message() {
     kept(&mut world, call, false);
     assert_eq!(place(&world, call), "queue sales");
     assert_eq!(queues(&world), [QueueName::from("support")]);
-    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("a key"));
+    let (leg, key) = (world.caller_leg(call), DtmfDigit::parse('1').expect("valid DTMF digit"));
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(queues(&world), [QueueName::from("sales")]);
-    assert_eq!(messages(&world), 1, "supervisors find it");
+    assert_eq!(messages(&world), 1, "the voicemail remains for supervisors");
 }
 
 #[test]
@@ -249,7 +249,7 @@ fn words_are_kept_though_the_caller_hangs_up() {
     let call = world.call("+4930555", "5001");
     answers(&mut world, call, MenuAnswer::Silence);
     world.advance(3_000);
-    let spoken = world.row(call).caller_recording().expect("the caller speaks");
+    let spoken = world.row(call).caller_recording().expect("recording has started");
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.menus[0].keys, [spoken.recording.to_string()]);

@@ -56,7 +56,7 @@ fn a_repeated_request_is_answered_and_not_repeated() {
     assert_eq!(again, [first[0].clone(), first[0].clone()]);
     assert_eq!(world.figure("support").entered, 1);
     world.copy = Copy::restored(&world.copy.rows);
-    assert_eq!(world.commit(vec![once]), first, "nor after a restart");
+    assert_eq!(world.commit(vec![once]), first, "also deduplicated after a restart");
     assert_eq!(world.figure("support").entered, 1);
 }
 
@@ -170,7 +170,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
     assert!(!later.is_empty(), "the call has moved");
     assert_eq!(woken(Some(heir)), later);
     let third = 1 + 2 + 3 - owner - heir;
-    assert_eq!(woken(Some(third)), later, "it cannot tell whose it was");
+    assert_eq!(woken(Some(third)), later, "a third node cannot tell the previous owner");
 
     // Wake-ups delivered to a node before their entry's rows are written.
     let early = |node: u64| -> Vec<(u64, Wake)> {
@@ -187,7 +187,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
         world.log.iter().flat_map(before_writing).collect()
     };
     let urgent = [(moved, Wake::Call(call)), (moved, Wake::Cluster)];
-    assert_eq!(early(heir), urgent, "its talk goes on at once");
+    assert_eq!(early(heir), urgent, "the new owner resumes the call immediately");
     assert_eq!(early(third), []);
 }
 
@@ -296,5 +296,5 @@ fn old_events_go_and_a_busy_hour_does_not_hold_them() {
     world.advance(190_000);
     assert!(world.events().is_empty(), "{} left", world.events().len());
     let due = world.state(|state| state.next_deadline());
-    assert!(due.is_some(), "and looks again");
+    assert!(due.is_some(), "the next pruning is scheduled");
 }

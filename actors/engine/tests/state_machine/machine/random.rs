@@ -284,12 +284,12 @@ fn busy_site() -> Site {
     site.numbers.insert("600".to_string(), number);
     let sales = site.queues.get_mut(&QueueName::from("sales"));
     let rule = sales.and_then(|spec| spec.treatment.callback.as_mut());
-    let rule = rule.expect("it calls back");
+    let rule = rule.expect("sales has a callback rule");
     rule.first = CallbackOrder::Agent;
     rule.hours = Some(HoursName::from("office"));
     add_menus(&mut site);
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").survey = Some("office".into());
+    support.expect("configured queue").survey = Some("office".into());
     for owner in [MailboxOwner::Extension(Extension::from("1005")), MailboxOwner::Queue(QueueName::from("sales"))] {
         let spec = MailboxSpec::for_owner(owner);
         site.mailboxes.all.insert(spec.owner.mailbox(), spec);
@@ -299,7 +299,7 @@ fn busy_site() -> Site {
     add_office_features(&mut site);
     for extension in ["1003", "1005", "1006"] {
         let spec = site.extensions.get_mut(&Extension::from(extension));
-        spec.expect("the site has it").pickup = Some("office".to_string());
+        spec.expect("configured extension").pickup = Some("office".to_string());
     }
     site
 }
@@ -309,7 +309,7 @@ fn add_menus(site: &mut Site) {
     let menu = Target::Script(Script::Menu("main".into()));
     let flow = Target::Script(Script::Flow("office".into()));
     let support = IvrTarget::To(Target::Queue(QueueName::from("support")));
-    let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("a key");
+    let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("valid DTMF digit");
     let main = MenuSpec {
         keys: [(key, support.clone())].into(),
         tries: 2,
@@ -462,7 +462,7 @@ fn play(world: &mut World, step: &Step) {
             if let Some(call) = live_call(world, call) {
                 let legs = world.row(call).legs;
                 let leg = legs.iter().find(|leg| leg.is_confirming()).unwrap_or(&legs[0]).id;
-                let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("a key");
+                let key = strowger_model::ivr::speech::DtmfDigit::parse('1').expect("valid DTMF digit");
                 let pressed = Observation::KeyPressed { leg, key };
                 let pressed = by_caller(world, call, MenuAnswer::Key(key), pressed);
                 let digits = format!("*{}", 1 + world.index % 5);

@@ -35,7 +35,7 @@ fn conditions_keep_their_time_and_end_when_the_node_restarts() {
     world.node_up(1, 1);
     assert_eq!(tell(&mut world, 1, vec![condition("a", "x")]), Reply::Done);
     let since = told(&world)[0].since;
-    assert!(since > TimeMs(1), "the log's time counts");
+    assert!(since > TimeMs(1), "stamped with log time");
     world.advance(5_000);
     let list = vec![condition("a", "worse"), condition("b", "x")];
     tell(&mut world, 1, list);
@@ -45,14 +45,14 @@ fn conditions_keep_their_time_and_end_when_the_node_restarts() {
     let again = Copy::restored(&world.copy.rows);
     assert_eq!(again.words(), world.copy.words());
     world.node_down(1, 1);
-    assert_eq!(told(&world).len(), 2, "they say why it died");
+    assert_eq!(told(&world).len(), 2, "alarms are kept to explain the failure");
     assert_eq!(tell(&mut world, 1, Vec::new()), Reply::Refused(Rejection::Stale));
     world.node_up(1, 2);
     assert_eq!(told(&world), Vec::new());
     assert_eq!(
         tell(&mut world, 1, vec![condition("a", "x")]),
         Reply::Refused(Rejection::Stale),
-        "of an older incarnation"
+        "stale incarnation"
     );
 }
 

@@ -55,7 +55,7 @@ fn step_runs_once_and_other_executions_are_fenced() {
     for other in [KeyedRequest { execution: 2, ..request(1) }, KeyedRequest { fingerprint: [1; 16], ..request(1) }] {
         assert!(is_taken(&mut world, step(other, 0, dial())));
     }
-    assert!(is_taken(&mut world, complete(ADMIN, 1, 0, false)), "it has missed a step");
+    assert!(is_taken(&mut world, complete(ADMIN, 1, 0, false)), "the step count does not match");
     assert_eq!(world.propose(complete(ADMIN, 1, 1, false)), Reply::Done);
     assert!(is_taken(&mut world, complete(ADMIN, 1, 1, false)));
     assert!(is_taken(&mut world, step(request(1), 1, dial())));

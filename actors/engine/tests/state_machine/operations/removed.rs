@@ -36,7 +36,7 @@ fn populated() -> (World, Site) {
     let phone = provisioning::spec(provisioning::mac(1), "1001");
     world.propose(provisioning::add(vec![phone]));
     provisioning::fetch(&mut world, 1, 9);
-    let site = world.state(|state| Site::clone(state.site(&tenant()).expect("the test has set it up")));
+    let site = world.state(|state| Site::clone(state.site(&tenant()).expect("configured site")));
     (world, site)
 }
 

@@ -104,7 +104,7 @@ fn only_voicemail_from_the_backup_is_held() {
     {
         let mut site = house();
         let mailbox = site.mailboxes.all.get_mut(&MailboxName::from("1002"));
-        mailbox.expect("1002 has one").email = Some("anna@example.com".to_owned());
+        mailbox.expect("1002 has a mailbox").email = Some("anna@example.com".to_owned());
         let mut world = World::with_site(site);
         let due = |world: &World| world.state(|state| state.voicemails_to_email().count());
         world.register("1002", "desk", 36_000);

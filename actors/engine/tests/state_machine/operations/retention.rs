@@ -45,7 +45,7 @@ fn old_records_go_with_their_explanations_and_figures_stay() {
     world.advance(DAY_MS);
     refused(&mut world, 1);
     world.advance(DAY_MS - 60_000);
-    assert_eq!(world.cdrs().len(), 2, "nothing goes early");
+    assert_eq!(world.cdrs().len(), 2, "nothing is pruned early");
     world.advance(120_000);
     let left: Vec<CallId> = world.cdrs().iter().map(|cdr| cdr.call).collect();
     assert_eq!(left.len(), 1);
@@ -79,7 +79,7 @@ fn many_old_records_go_in_portions_even_across_a_restart() {
     let portions = left.windows(2).map(|pair| pair[0] - pair[1]);
     assert!(portions.max() <= Some(RECORDS_PRUNED_PER_TICK), "{left:?}");
     // A node that restarted in between deletes the same records.
-    let (from, mut copy) = restarted.expect("there was more than one portion");
+    let (from, mut copy) = restarted.expect("pruning took several batches");
     for (meta, batch) in &world.log[from..] {
         copy.apply(*meta, batch);
     }

@@ -166,7 +166,7 @@ fn concurrent_respondents_never_overfill_a_quota() {
     assert!(round(&mut world).is_empty());
     let (complete, over) = (Some(SurveyStatus::Complete), Some(SurveyStatus::OverQuota));
     assert_eq!(tasks.map(|id| task(&world, id).response.survey), [complete, over, over, complete, None]);
-    assert_eq!(task(&world, tasks[2]).response.answers.len(), 1, "screened out at once");
+    assert_eq!(task(&world, tasks[2]).response.answers.len(), 1, "screened out immediately");
     assert_eq!(["age=1", "age=2", "score=5"].map(|cell| counts(&world).cells[cell]), [1, 1, 2]);
 }
 

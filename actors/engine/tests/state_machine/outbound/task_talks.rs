@@ -42,7 +42,7 @@ fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {
             "order"
         };
         assert_eq!(world.cdr(call).summary.outcome(), Some(outcome));
-        let attempt = task(&world, id).attempts.pop().expect("there was one");
+        let attempt = task(&world, id).attempts.pop().expect("one attempt");
         assert_eq!(attempt.outcome.as_deref(), Some(outcome));
         check_counts(&world);
     }

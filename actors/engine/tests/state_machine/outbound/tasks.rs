@@ -133,7 +133,7 @@ fn opt_out(world: &mut World, number: &str) {
 }
 
 pub fn task(world: &World, id: TaskId) -> Task {
-    read_task(&world.copy.rows, &tenant(), id).expect("the task is there")
+    read_task(&world.copy.rows, &tenant(), id).expect("stored task")
 }
 
 fn word(world: &World, id: TaskId) -> &'static str {
@@ -215,7 +215,7 @@ fn the_outcome_of_a_talk_decides_what_follows() {
         if let Some(due) = due {
             assert_eq!(task.due, TimeMs(ended + due));
         }
-        let attempt = task.attempts.first().expect("there was one");
+        let attempt = task.attempts.first().expect("one attempt");
         assert_eq!((attempt.call, attempt.agent.as_str()), (call, "amy"));
         assert_eq!(attempt.disposition, Some(Disposition::Answered));
         assert_eq!(attempt.outcome.as_deref(), outcome);
@@ -431,7 +431,7 @@ fn each_case_has_a_call_of_its_own() {
     // Reschedule the callback for the first case.
     assert_eq!(made(&mut world, of_case(1, 3)), plain);
     assert_eq!(task(&world, plain).due, TimeMs(BEGIN + 3 * HOUR));
-    assert_eq!(add(&mut world, LEE), second, "the newest open one will do");
+    assert_eq!(add(&mut world, LEE), second, "the newest open task is reused");
     check_counts(&world);
 }
 
@@ -525,7 +525,7 @@ fn old_tasks_go_and_their_figures_stay() {
     change(&mut world, TaskChange::Drop { task: old, why });
     world.now += 179 * DAY;
     world.propose(Command::Tick);
-    assert_eq!(counted(&world).total(), 2, "nothing goes early");
+    assert_eq!(counted(&world).total(), 2, "nothing is pruned early");
     world.now += 2 * DAY;
     world.propose(Command::Tick);
     assert_eq!(counted(&world).total(), 1);
@@ -562,10 +562,10 @@ impl Seen {
                     continue;
                 }
                 let into_day = (leg.started_at.0 - BEGIN) % DAY;
-                assert!(into_day < 10 * HOUR, "dialled outside the hours");
+                assert!(into_day < 10 * HOUR, "dialled outside calling hours");
                 let refuses = read_opt_out(&world.copy.rows, &tenant(), task.number);
                 let refuses = refuses.is_some_and(|row| row.at < leg.started_at);
-                assert!(!refuses, "{} has said no", task.number);
+                assert!(!refuses, "{} has opted out", task.number);
                 let attempts = self.attempts.entry(task.id).or_default();
                 attempts.insert(call.id);
                 assert!(attempts.len() <= 2, "{} is called too often", task.id);

@@ -90,7 +90,7 @@ fn all_phones_of_an_extension_are_one() {
     world.answers(call, leg);
     let now = activity(&world, "1004");
     assert_eq!(now.talks.map(|talk| talk.leg), Some(leg));
-    assert_eq!(now.rings, None, "the other phone has stopped");
+    assert_eq!(now.rings, None, "the other phone has stopped ringing");
 }
 
 #[test]
@@ -120,14 +120,14 @@ fn a_subscription_is_renewed_and_runs_out() {
     let late = world.propose(renewal(1, 0));
     assert_eq!(refusal(&late), &Rejection::OutOfOrder);
     world.advance(599_000);
-    assert_eq!(rows(&world).len(), 1, "it was renewed");
+    assert_eq!(rows(&world).len(), 1, "the refresh extended the subscription");
     // A refresh with a shorter expiry brings the deadline forward.
     world.propose(renewal(3, 60));
     world.copy.wakes.take();
     world.now += 60_000;
     world.propose(Command::Tick);
     assert_eq!(rows(&world), []);
-    assert!(woken(&world, "1002"), "the phone is told that it has ended");
+    assert!(woken(&world, "1002"), "the phone is notified of the expiry");
     let gone = world.propose(renewal(4, 600));
     assert!(matches!(refusal(&gone), Rejection::NotFound(_)));
     subscribe(&mut world, "b", "1002");
@@ -171,7 +171,7 @@ fn subscriptions_of_an_extension_are_bounded() {
     assert_eq!(subscribe(&mut world, "x", "1002"), Reply::Done);
     let left: Vec<String> = rows(&world).into_iter().map(|row| row.tag).collect();
     assert_eq!(left.len(), most);
-    assert!(!left.contains(&"000".to_string()), "the oldest has left");
+    assert!(!left.contains(&"000".to_string()), "the oldest is evicted");
     let mut other = wish("y", "1003");
     other.by = Extension::from("1002");
     assert_eq!(world.propose(Command::Subscribe(other)), Reply::Done);
@@ -205,15 +205,15 @@ fn the_new_holder_of_the_address_tells_the_phone() {
         let row = rows(world).remove(0);
         let number = row.cseq_at(world.index);
         let notifier = world.state(|state| state.notifier(&row));
-        (notifier, number.expect("there are enough"))
+        (notifier, number.expect("CSeq within range"))
     };
     let (before, first) = teller(&world);
     assert_eq!(before, Some((NodeId(1), address(1))));
     world.node_down(1, 1);
     let (after, next) = teller(&world);
-    let (node, at) = after.expect("somebody holds the address");
+    let (node, at) = after.expect("the address has a holder");
     assert!(node != NodeId(1) && at == address(1));
-    assert!(next > first, "its reports are newer than all before");
+    assert!(next > first, "the CSeq keeps increasing");
     let restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
 }
@@ -234,7 +234,7 @@ fn numbers_of_reports_rise_until_none_is_left() {
 fn nobody_is_woken_for_extensions_that_nobody_watches() {
     let mut world = World::at_work(&[]);
     subscribe(&mut world, "a", "1002");
-    assert!(woken(&world, "1002"), "a new subscription is told at once");
+    assert!(woken(&world, "1002"), "a new subscription is notified immediately");
     world.invite_at(1, "1003", "1004");
     let wakes = world.copy.wakes.take();
     let watched = wakes.iter().filter(|wake| matches!(wake, Wake::Watched(..)));
@@ -243,7 +243,7 @@ fn nobody_is_woken_for_extensions_that_nobody_watches() {
     // A single-leg call starts in one entry and ends in one entry.
     world.invite_at(1, "1002", "4008");
     assert!(woken(&world, "1002"));
-    let call = *world.arrived.last().expect("it was admitted");
+    let call = *world.arrived.last().expect("the call was admitted");
     let leg = world.caller_leg(call);
     world.observe(call, vec![crate::harness::ended(leg, Cause::CANCELLED)]);
     assert!(!world.is_live(call));

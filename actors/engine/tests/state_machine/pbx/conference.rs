@@ -20,7 +20,7 @@ pub fn all_talk(world: &World, call: CallId, legs: &[LegId]) {
         let mut others = all.clone();
         others.remove(leg);
         let wanted = match legs {
-            [_, _] => Audio::Bridge(*others.first().expect("there is another one")),
+            [_, _] => Audio::Bridge(*others.first().expect("one other leg")),
             _ => Audio::Mix(others),
         };
         assert_eq!(hears(world, call, *leg), wanted);
@@ -112,7 +112,7 @@ fn agent_leaves_customer_and_colleague_talking() {
         hangs_up(&mut world, call, third);
         assert_eq!(world.agent("amy"), AgentState::WrapUp);
         let figure = world.agent_figure("amy");
-        assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "with the customer");
+        assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "only time with the customer counts");
         assert_eq!(figure.transfers, u64::from(!customer_leaves));
         let cdr = world.cdr(call);
         assert_eq!((cdr.talk_ms, cdr.agent.is_some()), (20_000, true));
@@ -156,7 +156,7 @@ fn others_are_called_into_a_talk() {
 
 #[test]
 fn phone_of_a_third_rings_no_longer_than_it_should() {
-    for way in ["the node dies", "*2", "a transfer"] {
+    for way in ["node failure", "*2", "a transfer"] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
         assert_eq!(world.act(joins(call, Some("1003"))), Reply::Done);
@@ -164,12 +164,12 @@ fn phone_of_a_third_rings_no_longer_than_it_should() {
         world.advance(10_000);
         let third = world.leg_at(call, "sip:1003@desk");
         match way {
-            "the node dies" => {
+            "node failure" => {
                 let owner = world.row(call).owner;
                 world.node_down(owner.0, 1);
                 world.run();
                 let again = world.leg_at(call, "sip:1003@desk");
-                assert_ne!(again, third, "it rings anew");
+                assert_ne!(again, third, "redialled on a new leg");
                 world.advance(limits::TRANSFER_RING_MS);
                 world.run();
                 all_talk(&world, call, &[caller, called]);

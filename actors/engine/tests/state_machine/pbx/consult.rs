@@ -60,7 +60,7 @@ fn colleague_is_asked_with_the_same_phone() {
         hears_music(&world, call, waits);
         let role = LegRole::Extension(Extension::from("1003"));
         let shown = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
-        assert_eq!(shown.shown.number, number, "the colleague sees who asks");
+        assert_eq!(shown.shown.number, number, "the colleague sees the transferor");
         world.advance(5_000);
         world.answers(call, third);
         assert_eq!(world.word(call), "held");
@@ -84,20 +84,20 @@ fn colleague_is_asked_with_the_same_phone() {
 #[test]
 fn party_on_hold_is_taken_back_from_every_question() {
     for way in [
-        "no number in time",
+        "dial timeout",
         "no number",
         "a wrong number",
         "no answer",
         "declined",
-        "given up while it rings",
+        "cancelled while ringing",
         "the colleague hangs up",
-        "given up",
+        "cancelled after answer",
     ] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
         dials(&mut world, call, called, "*2");
         match way {
-            "no number in time" => world.advance(limits::ASKED_DIALLED_MS),
+            "dial timeout" => world.advance(limits::ASKED_DIALLED_MS),
             "no number" => dials(&mut world, call, called, ""),
             "a wrong number" => dials(&mut world, call, called, "1999"),
             _ => {
@@ -106,7 +106,7 @@ fn party_on_hold_is_taken_back_from_every_question() {
                 match way {
                     "no answer" => world.advance(limits::TRANSFER_RING_MS),
                     "declined" => world.ends(call, third, Cause::from_status(603)),
-                    "given up while it rings" => dials(&mut world, call, called, "*2"),
+                    "cancelled while ringing" => dials(&mut world, call, called, "*2"),
                     "the colleague hangs up" => {
                         world.answers(call, third);
                         hangs_up(&mut world, call, third);
@@ -188,7 +188,7 @@ fn two_others_talk_on_when_the_customer_leaves() {
     assert!(!world.is_live(call));
     assert_eq!(world.agent("amy"), AgentState::WrapUp);
     let figure = world.agent_figure("amy");
-    assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "with the customer");
+    assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "only time with the customer counts");
     let cdr = world.cdr(call);
     assert_eq!((cdr.disposition, cdr.talk_ms), (Disposition::Answered, 20_000));
 }
@@ -213,7 +213,7 @@ fn two_others_talk_on_when_the_agent_on_hold_leaves() {
     hangs_up(&mut world, call, caller);
     assert_eq!(world.cdr(call).talk_ms, 20_000);
     let figure = world.agent_figure("amy");
-    assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "with the caller");
+    assert_eq!(figure.talk_ms + figure.hold_ms, 15_000, "only time with the caller counts");
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn party_passed_on_is_taken_back_while_it_rings() {
     let wrong = world.leg_at(call, "sip:1003@desk");
     let meaning = world.state(|state| state.in_call_dial_mode(&state.calls[&call], called));
     let Some(InCallDtmfMode::Codes(codes)) = meaning else {
-        panic!("its keys mean nothing");
+        panic!("in-call codes are disabled");
     };
     assert!(codes.iter().any(|code| code == "*2"));
     dials(&mut world, call, called, "*2");
@@ -288,7 +288,7 @@ fn program_asks_connects_and_takes_back() {
     world.advance(1);
     world.run();
     hear_each_other(&world, call, caller, fourth);
-    assert!(!is_live(&world, call, called), "it is let go");
+    assert!(!is_live(&world, call, called), "the transferor is released");
     // Completing while the target rings transfers immediately.
     assert_eq!(world.act(consult("1003")), Reply::Done);
     world.run();

@@ -22,7 +22,7 @@ fn named() -> World {
     let names = [("1001", "陈晓明"), ("1002", "Bo"), ("1003", "Cy")];
     for (extension, name) in names {
         let spec = site.extensions.get_mut(&Extension::from(extension));
-        spec.expect("the site has it").name = Some(name.to_string());
+        spec.expect("configured extension").name = Some(name.to_string());
     }
     let mut world = World::with_site(site);
     for (extension, _) in names {
@@ -34,7 +34,7 @@ fn named() -> World {
 /// The connected party shown to a leg, as number and name.
 fn shown(world: &World, call: CallId, leg: LegId) -> Option<(String, String)> {
     let row = world.row(call);
-    let leg = row.leg(leg).expect("it is in the call");
+    let leg = row.leg(leg).expect("the leg is in the call");
     let party = world.state(|state| state.connected_party(&row, leg));
     party.map(|party| (party.shown.number, party.shown.display))
 }
@@ -49,7 +49,7 @@ fn phones_show_the_party_that_rings_talks_or_took_over() {
     let call = world.call("1001", "1002");
     let (caller, called) = (world.caller_leg(call), world.far_leg(call));
     assert_eq!(shown(&world, call, caller), party("1002", "Bo"));
-    let role = world.row(call).leg(called).expect("it rings").role.clone();
+    let role = world.row(call).leg(called).expect("ringing leg").role.clone();
     let rung = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
     assert_eq!(rung.shown.display, "陈晓明");
     world.answers(call, called);
@@ -58,7 +58,7 @@ fn phones_show_the_party_that_rings_talks_or_took_over() {
         let row = &state.calls[&call];
         state.connected_party(row, row.leg(called)?)
     });
-    assert_eq!(talks, Some(rung), "the phone is not told again");
+    assert_eq!(talks, Some(rung), "no display update is needed");
     world.advance(1_000);
     refer(&mut world, call, called, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
@@ -101,7 +101,7 @@ fn customers_have_names_and_trunks_are_told_none() {
     assert_eq!(shown(&world, call, out), None);
     let stranger = world.call("1001", "0+861062345679");
     let caller = world.caller_leg(stranger);
-    assert_eq!(shown(&world, stranger, caller), None, "nothing is known");
+    assert_eq!(shown(&world, stranger, caller), None, "unknown number");
 }
 
 #[test]
@@ -112,13 +112,13 @@ fn next_node_names_the_party_that_a_phone_may_not_know() {
     let known = |world: &mut World| {
         world.propose(Command::Tick);
         let row = world.row(call);
-        let leg = row.leg(caller).expect("it is in the call");
+        let leg = row.leg(caller).expect("the leg is in the call");
         let party = world.state(|state| state.connected_party_before_resume(&row, leg));
         party.map(|party| party.shown.number)
     };
-    assert_eq!(known(&mut world), None, "it rings");
+    assert_eq!(known(&mut world), None, "still ringing");
     world.answers(call, called);
-    assert_eq!(known(&mut world), None, "the talk has just begun");
+    assert_eq!(known(&mut world), None, "just answered");
     world.advance(limits::PARTY_KNOWN_MS);
     assert_eq!(known(&mut world).as_deref(), Some("1002"));
     refer(&mut world, call, called, "1003");
@@ -147,7 +147,7 @@ fn number_to_which_a_colleague_forwards_is_not_shown() {
     // Blind transfer to a third phone.
     let mut world = named();
     let (call, caller, _) = forwarded_outside(&mut world);
-    assert_eq!(shown(&world, call, caller), None, "it stays as dialled");
+    assert_eq!(shown(&world, call, caller), None, "the display keeps the dialled number");
     refer(&mut world, call, caller, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
     let role = LegRole::Extension(Extension::from("1003"));
@@ -161,6 +161,6 @@ fn number_to_which_a_colleague_forwards_is_not_shown() {
     let (call, third, asks) = talk(&mut world, "1003", "1001");
     let (consult, own, outside) = forwarded_outside(&mut world);
     connect(&mut world, (call, asks), (consult, own));
-    assert!(world.row(call).leg(outside).is_some(), "it came here");
+    assert!(world.row(call).leg(outside).is_some(), "the leg moved to this call");
     assert_eq!(shown(&world, call, third), party("1002", "Bo"));
 }

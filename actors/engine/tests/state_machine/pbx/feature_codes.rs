@@ -31,7 +31,7 @@ fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
     };
     let stage = world.row(call).stage;
     world.run();
-    assert!(!world.is_live(call), "{code} ends behind the words");
+    assert!(!world.is_live(call), "{code} hangs up after the announcement");
     match stage {
         Stage::Reporting(report) => report,
         other => panic!("{code}: {other:?}"),
@@ -83,7 +83,7 @@ fn phone_alone_leads_through_wrap_up() {
     assert_eq!(amy.map(|last| last.number), Some("+861062345678".to_string()));
     let station = (tenant(), "1001".into());
     let again = world.state(|state| state.last_caller(&station).map(str::to_string));
-    assert_eq!(again.as_deref(), Some("+861062345678"), "*17 calls there");
+    assert_eq!(again.as_deref(), Some("+861062345678"), "*17 dials this number");
 
     let wrap_up = [ReportPhrase::WrapUp, ReportPhrase::ChooseOutcome];
     assert_eq!(dials(&mut world, "*19").said, wrap_up);

@@ -110,7 +110,7 @@ fn phones_forward_one_after_the_other_and_in_no_circle() {
 fn a_forward_over_a_trunk_counts_for_the_forwarding_extension() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1002"));
-    spec.expect("the site has it").calls_out = Some(1);
+    spec.expect("configured extension").calls_out = Some(1);
     let mut world = World::with_site(site);
     for extension in ["1001", "1002", "1003"] {
         world.register(extension, "desk", 3_600);
@@ -123,7 +123,7 @@ fn a_forward_over_a_trunk_counts_for_the_forwarding_extension() {
     let leg = world.far_leg(call);
     world.state(|state| {
         let row = &state.calls[&call];
-        let role = &row.leg(leg).expect("it rings").role;
+        let role = &row.leg(leg).expect("ringing leg").role;
         assert_eq!(state.presented_caller_id(row, role).number, "1002");
     });
     // The limit is one call, so the next forward fails.
@@ -156,7 +156,7 @@ fn a_forwarded_call_goes_on_when_its_node_dies() {
     world.run();
     assert_eq!(rings(&world, call), ["sip:1003@desk"]);
     sends_on(&mut world, call, "sip:1003@desk", &["1002"]);
-    assert!(!world.is_live(call), "it has been there, at another node");
+    assert!(!world.is_live(call), "loop detection survives failover");
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn a_phone_reached_by_an_overflow_may_forward_too() {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
     let desk = Target::Extension(Extension::from("1008"));
-    spec.expect("the site has it").treatment.unstaffed = Some(desk);
+    spec.expect("configured queue").treatment.unstaffed = Some(desk);
     let mut world = World::with_site(site);
     world.register("1008", "desk", 3_600);
     world.register("1003", "desk", 3_600);
@@ -207,5 +207,5 @@ fn dialling_the_own_number_rings_the_other_phone_or_is_busy() {
     let call = world.call("1001", "1001");
     assert_eq!(world.word(call), "bridged");
     let legs = world.row(call).legs;
-    assert_eq!(legs.len(), 2, "the phone that calls does not ring");
+    assert_eq!(legs.len(), 2, "the calling phone does not ring");
 }

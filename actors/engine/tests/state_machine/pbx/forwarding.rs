@@ -42,7 +42,7 @@ fn rings(world: &World, call: CallId) -> Vec<String> {
         .map(|leg| match &leg.role {
             LegRole::Extension(extension) => extension.to_string(),
             LegRole::Trunk(_, number) => number.clone(),
-            other => panic!("{other:?} rings"),
+            other => panic!("unexpected ringing leg {other:?}"),
         })
         .collect();
     names.dedup();
@@ -54,7 +54,7 @@ fn forwarders(world: &World, call: CallId) -> Vec<String> {
     let cdr = world.cdr(call);
     let rings = cdr.segments.iter().rev();
     let mut forwarded = rings.filter(|one| !one.forwarded_by.is_empty());
-    let last = forwarded.next().expect("it was forwarded");
+    let last = forwarded.next().expect("a forwarded segment");
     last.forwarded_by.iter().map(ToString::to_string).collect()
 }
 
@@ -166,7 +166,7 @@ fn forwards_lead_on_and_never_in_a_circle() {
     // The forward target, such as an assistant, can still call the forwarder.
     let call = world.call("1003", "1002");
     assert_eq!(rings(&world, call), ["1002"]);
-    assert!(world.row(call).not_forwarded.is_empty(), "it is meant so");
+    assert!(world.row(call).not_forwarded.is_empty(), "not a failed forward");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn so_many_extensions_forward_one_after_the_other() {
 fn a_forward_that_leads_nowhere_lets_the_phones_ring() {
     let mut limited = site();
     let spec = limited.extensions.get_mut(&Extension::from("1002"));
-    spec.expect("the site has it").calls_out = Some(0);
+    spec.expect("configured extension").calls_out = Some(0);
     let mut world = World::with_site(limited);
     for extension in ["1001", "1002"] {
         world.register(extension, "desk", 3_600);
@@ -199,7 +199,7 @@ fn a_forward_that_leads_nowhere_lets_the_phones_ring() {
         assert_eq!(rings(&world, call), ["1002"], "{to}");
         let row = world.row(call);
         let named = row.not_forwarded.first().map(|one| &*one.to);
-        assert_eq!(named, Some(to), "the record names it");
+        assert_eq!(named, Some(to), "the failed forward is recorded");
     }
 }
 
@@ -275,11 +275,11 @@ fn phones_set_forwards_by_code_and_hear_of_it() {
     let (done, set) = dials("*70");
     assert!(done && set.expect("a row").target_for(Busy).is_none());
     let (done, set) = dials("*79");
-    assert!(done && set.is_none(), "nothing is set any more");
+    assert!(done && set.is_none(), "no settings remain");
     let (_, set) = dials("*731004");
     assert!(set.is_some());
     let (done, set) = dials("*73");
-    assert!(done && set.is_none(), "a code without a number ends its forward");
+    assert!(done && set.is_none(), "a code without a number clears its forward");
 }
 
 #[test]
@@ -292,7 +292,7 @@ fn a_site_may_choose_other_codes() {
     world.invite_at(1, "1002", "*60");
     world.run();
     assert!(world.state(|state| {
-        let set = state.forwarding.values().next().expect("one of them");
+        let set = state.forwarding.values().next().expect("a forwarding row");
         state.forwarding.len() == 1 && set.do_not_disturb
     }));
 }
@@ -378,7 +378,7 @@ fn a_second_call_is_busy_where_there_is_no_call_waiting() {
     let mut alone = site();
     for extension in ["1001", "1002"] {
         let spec = alone.extensions.get_mut(&Extension::from(extension));
-        spec.expect("the site has it").one_call = true;
+        spec.expect("configured extension").one_call = true;
     }
     let mut world = World::with_site(alone);
     for extension in ["1001", "1002", "1003", "1004"] {
@@ -389,7 +389,7 @@ fn a_second_call_is_busy_where_there_is_no_call_waiting() {
     assert_eq!(busy, Reply::CallRefused(Cause::BUSY));
     set(&mut world, "1002", &[(Busy, "1003")]);
     let second = world.call("1004", "1002");
-    assert_eq!(rings(&world, second), ["1003"], "it has call waiting");
+    assert_eq!(rings(&world, second), ["1003"], "1003 has call waiting");
     world.leaves(first);
     let third = world.call("1004", "1002");
     assert_eq!(rings(&world, third), ["1002"]);

@@ -40,7 +40,7 @@ pub fn site_with(closed: AfterHoursAction) -> Site {
         ..HoursSpec::default()
     };
     site.hours.insert(HoursName::from("office"), spec);
-    let number = site.numbers.get_mut("4008").expect("the site has it");
+    let number = site.numbers.get_mut("4008").expect("configured number");
     number.hours = Some((HoursName::from("office"), closed));
     site
 }
@@ -69,7 +69,7 @@ fn to_sales() -> World {
 /// The queue that a call to 4008 currently reaches.
 pub fn led_to(world: &mut World) -> String {
     let call = world.call("anonymous", "4008");
-    let visit = world.row(call).visit.expect("the caller waits");
+    let visit = world.row(call).visit.expect("the caller is queued");
     world.leaves(call);
     visit.queue.to_string()
 }
@@ -180,7 +180,7 @@ fn an_operator_opens_and_closes_for_a_while_and_no_longer() {
     assert_eq!(say(&mut world, Some(true), 2 * HOUR), Reply::Done);
     assert_eq!(led_to(&mut world), "support");
     world.now = BEGIN + 2 * HOUR;
-    assert_eq!(led_to(&mut world), "support", "the times hold again");
+    assert_eq!(led_to(&mut world), "support", "the schedule applies again");
     assert_eq!(say(&mut world, Some(false), HOUR), Reply::Done);
     assert_eq!(led_to(&mut world), "sales");
     world.now += HOUR - 1;
@@ -190,7 +190,7 @@ fn an_operator_opens_and_closes_for_a_while_and_no_longer() {
     say(&mut world, Some(false), HOUR);
     assert_eq!(led_to(&mut world), "sales");
     assert_eq!(say(&mut world, None, 0), Reply::Done);
-    assert_eq!(led_to(&mut world), "support", "taken back");
+    assert_eq!(led_to(&mut world), "support", "override cleared");
     let events = world.events();
     let states = events.iter().filter(|event| event.kind == "hours.override");
     assert_eq!(states.count(), 4);
@@ -237,5 +237,5 @@ fn an_override_outlives_a_new_site_and_a_restart() {
     assert!(world.state(|state| state.hours.is_empty()));
     let again = Copy::restored(&world.copy.rows);
     assert!(again.state.read().hours.is_empty());
-    assert_eq!(led_to(&mut world), "support", "without hours it is open");
+    assert_eq!(led_to(&mut world), "support", "always open without hours");
 }

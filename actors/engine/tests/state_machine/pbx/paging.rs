@@ -36,7 +36,7 @@ fn a_page_is_one_way_and_skips_busy_phones() {
     assert_eq!(world.row(call).legs.len(), 3);
     let (pager, phone) = (world.caller_leg(call), world.leg_at(call, "sip:1002@desk"));
     world.answers(call, phone);
-    assert_eq!(world.word(call), "ringing", "it waits for 1003");
+    assert_eq!(world.word(call), "ringing", "still waiting for 1003");
     world.advance(limits::PAGE_RING_MS);
     assert_eq!(hears(&world, call, phone), Audio::Mix([pager].into()));
     assert_eq!(hears(&world, call, pager), Audio::Mix([].into()));

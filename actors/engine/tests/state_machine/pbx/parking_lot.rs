@@ -51,7 +51,7 @@ fn a_blind_transfer_completes_after_the_announcement_even_across_failover() {
     subscribe(&mut world, "key", "701");
     assert!(woken(&world, "701"));
     world.observe(call, vec![ended(caller, Cause::NORMAL)]);
-    assert!(woken(&world, "701"), "the lamp goes out when the caller hangs up");
+    assert!(woken(&world, "701"), "the BLF clears when the caller hangs up");
 }
 
 #[test]

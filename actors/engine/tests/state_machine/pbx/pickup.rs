@@ -22,7 +22,7 @@ fn office() -> Site {
     }
     for extension in ["1001", "1002", "1003"] {
         let spec = site.extensions.get_mut(&Extension::from(extension));
-        spec.expect("the site has it").pickup = Some("office".to_string());
+        spec.expect("configured extension").pickup = Some("office".to_string());
     }
     site
 }
@@ -38,7 +38,7 @@ fn phones() -> World {
 /// Dials a pickup code or parking slot, and returns the new leg.
 fn takes_up(world: &mut World, from: &str, to: &str) -> LegId {
     let Reply::Call { leg, .. } = world.invite_at(2, from, to) else {
-        panic!("{from} finds nothing at {to}");
+        panic!("{from} found no call at {to}");
     };
     world.run();
     leg
@@ -60,7 +60,7 @@ fn ringing_call_of_the_group_is_picked_up() {
         let picker = takes_up(&mut world, "1003", code);
         hear_each_other(&world, call, caller, picker);
         let row = world.row(call);
-        let rung = row.leg(rung).expect("it is in the row");
+        let rung = row.leg(rung).expect("the leg is in the row");
         assert_eq!(rung.want, DesiredLegState::End(Cause::ELSEWHERE));
         world.advance(10_000);
         hangs_up(&mut world, call, picker);
@@ -68,7 +68,7 @@ fn ringing_call_of_the_group_is_picked_up() {
         assert_eq!((cdr.talk_ms, cdr.to.as_str()), (10_000, "1002"));
         let with = cdr.segments.last().and_then(|talk| talk.with.clone());
         let picker = strowger_model::call::LegRole::Extension(Extension::from("1003"));
-        assert_eq!(with, Some(picker), "the record says who picked it up");
+        assert_eq!(with, Some(picker), "the CDR names the picker");
         let own = world.cdrs().into_iter().find(|cdr| cdr.to == code);
         assert_eq!(own.map(|cdr| cdr.joined), Some(Some(call)));
     }
@@ -101,7 +101,7 @@ fn only_the_first_gets_a_call_that_two_pick_up() {
     world.run();
     let [first, second] = arrived;
     hear_each_other(&world, call, world.caller_leg(call), first.1);
-    assert!(!world.is_live(second.0), "the other one hears a tone");
+    assert!(!world.is_live(second.0), "the second pickup ends after a tone");
     assert_eq!(world.cdr(second.0).disposition, Disposition::Answered);
     assert_eq!(world.cdr(second.0).joined, None);
 }
@@ -122,7 +122,7 @@ fn talk_goes_on_at_another_phone_of_the_same_party() {
         let (own, other, from) = if is_caller { (caller, called, "1001") } else { (called, caller, "1002") };
         assert_eq!(replaces(&mut world, "1003", (call, own)), Reply::CallRefused(Cause::FORBIDDEN));
         let Reply::Call { leg, .. } = replaces(&mut world, from, (call, own)) else {
-            panic!("{from} may have the own call");
+            panic!("{from} may replace its own leg");
         };
         hear_each_other(&world, call, leg, other);
         assert!(world.row(call).leg(own).is_some_and(|leg| !leg.is_live()));
@@ -196,7 +196,7 @@ fn phone_that_dials_the_place_first_parks_its_party() {
         let (call, caller, called) = talk(&mut world, "1005", "1002");
         world.observe(call, vec![held(called, true)]);
         let Reply::Call { call: asking, leg } = world.invite_at(at, "1002", "701") else {
-            panic!("the place is free");
+            panic!("the slot is free");
         };
         world.run();
         assert!(matches!(hears(&world, asking, leg), Audio::Music(_)));
@@ -273,7 +273,7 @@ fn party_refused_at_a_taken_place_is_not_parked_later() {
     hangs_up(&mut world, call, called);
     assert_eq!(world.word(call), "transferring");
     world.advance(limits::TRANSFER_RING_MS);
-    assert!(!world.is_live(call), "nobody answered");
+    assert!(!world.is_live(call), "the recall was not answered");
     assert_eq!(world.word(first), "parked");
 }
 
@@ -384,7 +384,7 @@ fn phone_that_picks_up_and_hangs_up_at_once_ends_the_call() {
     let call = world.call("1005", "1002");
     world.advance(limits::PICKUP_AFTER_MS);
     let Reply::Call { call: own, leg } = world.invite_at(2, "1003", "*8") else {
-        panic!("a call rings there");
+        panic!("a call is ringing");
     };
     world.observe(own, vec![answered(leg), ended(leg, Cause::NORMAL)]);
     world.run();

@@ -73,9 +73,9 @@ fn a_password_is_given_out_once() {
     assert_eq!(stored(&world), None);
     assert_eq!(fetch(&mut world, 7, 1), Some(vec![1]));
     assert_eq!(stored(&world), Some(vec![1]));
-    assert_eq!(fetch(&mut world, 8, 2), None, "another device asks");
+    assert_eq!(fetch(&mut world, 8, 2), None, "fetched by another device");
     world.advance(PHONE_REFETCH_MS);
-    assert_eq!(fetch(&mut world, 7, 3), None, "the phone has it by now");
+    assert_eq!(fetch(&mut world, 7, 3), None, "the refetch window has closed");
     assert_eq!(stored(&world), Some(vec![1]));
 }
 
@@ -98,7 +98,7 @@ fn a_renewed_phone_gets_another_password() {
     fetch(&mut world, 7, 1);
     world.advance(PHONE_REFETCH_MS);
     world.propose(Command::PhoneRenew { phone: DESK });
-    assert_eq!(stored(&world), Some(vec![1]), "it still works");
+    assert_eq!(stored(&world), Some(vec![1]), "the old password still works");
     assert_eq!(fetch(&mut world, 9, 2), Some(vec![2]));
     assert_eq!(stored(&world), Some(vec![2]));
     let fetched = world.state(|state| state.phones[&DESK].fetched);
@@ -159,15 +159,15 @@ fn a_table_given_again_changes_only_what_differs() {
     let table = vec![named.clone(), spec(mac(2), "1001")];
     assert_eq!(world.propose(again(table)), added(1, 1));
     world.advance(PHONE_REFETCH_MS);
-    assert_eq!(fetch(&mut world, 7, 2), None, "it keeps its password");
+    assert_eq!(fetch(&mut world, 7, 2), None, "the password is unchanged");
     assert_eq!(stored(&world), Some(vec![1]));
     named.extensions.push(Extension::from("1002"));
     assert_eq!(world.propose(again(vec![named.clone()])), added(0, 1));
-    assert_eq!(fetch(&mut world, 7, 3), Some(vec![3]), "for the new line");
+    assert_eq!(fetch(&mut world, 7, 3), Some(vec![3]), "a new line reissues the password");
     world.advance(PHONE_REFETCH_MS);
     named.extensions.remove(0);
     assert_eq!(world.propose(again(vec![named])), added(0, 1));
-    assert_eq!(fetch(&mut world, 7, 4), None, "it has lost a line");
+    assert_eq!(fetch(&mut world, 7, 4), None, "removing a line does not");
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn phones_go_with_their_last_extension() {
         specs.collect::<Vec<_>>()
     });
     let other = vec![Extension::from("1002")];
-    assert_eq!(left, [(mac(2), other)], "it must not ring for the next 1001");
+    assert_eq!(left, [(mac(2), other)], "the phone must not ring for a reused 1001");
     assert_eq!(stored(&world), None);
 }
 

@@ -43,7 +43,7 @@ fn contacts_come_refresh_and_run_out_one_by_one() {
     world.register("1001", "desk", 60);
     world.advance(70_000);
     let asked = world.propose(Command::Register(wish(1, Vec::new())));
-    assert_eq!(bindings(&asked), [], "120 s after both came, both have run out");
+    assert_eq!(bindings(&asked), [], "both have expired after 120 s");
     assert!(world.state(|state| state.registrations.is_empty()));
     let expired = world.events().into_iter().filter(|event| event.kind == "phone.expired");
     assert_eq!(expired.count(), 1, "the extension became unreachable once");

@@ -81,7 +81,7 @@ fn phone_that_may_be_off_rings_beside_the_next_one() {
 
         let call = world.call("1001", "600");
         let both = ["1002", "1003"];
-        assert_eq!(rings(&world, call), both, "nobody waits for it alone");
+        assert_eq!(rings(&world, call), both, "the caller does not wait on the unresponsive phone alone");
         if answers_call {
             let leg = world.leg_at(call, "sip:1002@desk");
             world.answers(call, leg);
@@ -96,7 +96,7 @@ fn phone_that_may_be_off_rings_beside_the_next_one() {
         }
         world.leaves(call);
         let call = world.call("1001", "600");
-        assert_eq!(rings(&world, call), ["1002"], "it was heard");
+        assert_eq!(rings(&world, call), ["1002"], "the phone is responsive again");
         world.leaves(call);
     }
 }
@@ -232,6 +232,6 @@ fn groups_that_lead_round_are_found() {
     };
     assert_eq!(lead("a", "office"), None);
     assert_eq!(lead("b", "a"), None);
-    let way = lead("a", "b").expect("a and b lead to each other");
+    let way = lead("a", "b").expect("a and b form a loop");
     assert_eq!(way.len(), limits::RING_GROUPS_PER_CALL + 1);
 }

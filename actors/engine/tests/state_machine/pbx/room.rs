@@ -46,7 +46,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
     world.advance(5_000);
     // Each service address may be on a different node.
     let (call, second) = dials_room(&mut world, 2, "1002");
-    assert!(!world.is_live(call), "the call goes on in the other one");
+    assert!(!world.is_live(call), "the call is merged into the room's call");
     assert_eq!(world.cdr(call).joined, Some(room));
     all_talk(&world, room, &[first, second]);
     let (_, third) = dials_room(&mut world, 3, "+4930123");
@@ -67,7 +67,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
     assert!(!world.is_live(room));
     let cdr = world.cdr(room);
     assert_eq!(cdr.disposition, Disposition::Answered);
-    assert_eq!(cdr.talk_ms, 5_000, "nobody talks who is alone");
+    assert_eq!(cdr.talk_ms, 5_000, "time alone is not talk time");
     let parties = cdr.segments.iter().filter(|one| one.kind.as_str() == "conference");
     assert_eq!(parties.count(), 4);
 }
@@ -75,7 +75,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
 /// The desired audio of a leg, before its owner applies it.
 fn is_to_hear(world: &World, call: CallId, leg: LegId) -> Audio {
     let row = world.row(call);
-    row.steady_audio(row.leg(leg).expect("it is in the call"))
+    row.steady_audio(row.leg(leg).expect("the leg is in the call"))
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn twenty_talk_and_the_next_one_hears_that_the_room_is_full() {
     let mut site = site();
     site.rooms.insert("7000".to_string(), RoomSpec::default());
     let out = site.trunks.get_mut(&TrunkName::from("out"));
-    out.expect("the site has it").channels = 30;
+    out.expect("configured trunk").channels = 30;
     let mut world = World::with_site(site);
     let (room, first) = dials_room(&mut world, 1, "+4930100");
     let others = 1..limits::CONFERENCE_PARTIES;
@@ -93,7 +93,7 @@ fn twenty_talk_and_the_next_one_hears_that_the_room_is_full() {
     assert_eq!(inside.len(), 20);
     all_talk(&world, room, &inside);
     let Reply::Call { call, leg } = world.invite_at(3, "+4930199", "7000") else {
-        panic!("it may dial the room");
+        panic!("the call is admitted");
     };
     world.set_phase(call, leg, LegPhase::Proposed);
     world.observe(call, vec![answered(leg)]);
@@ -149,7 +149,7 @@ fn tone_says_who_comes_and_goes() {
     // The first participant hears each tone once, then the regular audio again.
     let due = |world: &World, noticed: u32| {
         let mut seen = world.seen[&room].clone();
-        let leg = seen.legs.get_mut(&first).expect("it is inside");
+        let leg = seen.legs.get_mut(&first).expect("the leg is in the room");
         (leg.noticed, leg.audio) = (noticed, Audio::Silence);
         let mut effects = reconcile_plan(Some(&world.row(room)), &seen).into_iter();
         effects.find_map(|effect| match effect {
@@ -211,7 +211,7 @@ fn caller_is_passed_on_to_a_room() {
     let (call, caller, called) = talk(&mut world, "1001", "1002");
     refer(&mut world, call, called, "7000");
     all_talk(&world, room, &[first, caller]);
-    assert!(!world.is_live(call), "the phone is let go");
+    assert!(!world.is_live(call), "the transferor is released");
     let passed = ("1002".to_string(), "7000".to_string(), 200);
     assert_eq!(transfers(&world, call), [passed]);
 }
@@ -243,7 +243,7 @@ fn phone_leads_the_parties_of_two_calls_into_its_own_room() {
     hangs_up(&mut world, room, leads);
     all_talk(&world, room, &[first, other]);
     hangs_up(&mut world, room, first);
-    assert!(!world.is_live(room), "a guest waits for nobody");
+    assert!(!world.is_live(room), "the room ends when only one guest is left");
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn only_its_extension_lets_others_into_an_own_room() {
     let room = world.call("1003", "7100");
     let alone = world.caller_leg(room);
     refer(&mut world, call, called, "7100");
-    assert_eq!(told(&world, call, called), Some(480), "its own is empty");
+    assert_eq!(told(&world, call, called), Some(480), "the transferor's own room is empty");
     all_talk(&world, call, &[caller, called]);
     assert!(matches!(hears(&world, room, alone), Audio::Music(_)));
     let (call, own, guest) = talk(&mut world, "1003", "1004");
@@ -283,7 +283,7 @@ fn nobody_gets_into_a_room_but_by_its_door() {
     world.observe(call, vec![typed]);
     world.run();
     assert_eq!(world.row(call).room(), Some("7000"));
-    assert!(world.row(call).listeners.is_empty(), "the supervisor is out");
+    assert!(world.row(call).listeners.is_empty(), "the monitor is dropped");
     let joins = Action::Join { call, to: Some("1006".to_string()), by: None };
     for action in [listen, joins] {
         let reply = world.act(action);

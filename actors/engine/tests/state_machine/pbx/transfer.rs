@@ -33,7 +33,7 @@ pub fn talk(world: &mut World, from: &str, to: &str) -> (CallId, LegId, LegId) {
 
 /// Sends a REFER from `leg`.
 pub fn refer(world: &mut World, call: CallId, leg: LegId, to: &str) {
-    let request = u32::try_from(world.index).expect("tests are short");
+    let request = u32::try_from(world.index).expect("the log index fits in u32");
     let to = to.to_string();
     let joins = None;
     let referred = Observation::Referred { leg, request, to, joins };
@@ -80,7 +80,7 @@ fn either_party_passes_the_other_one_on() {
         let third = world.leg_at(call, "sip:1003@desk");
         let role = LegRole::Extension(Extension::from("1003"));
         let shown = world.state(|state| state.presented_caller_id(&state.calls[&call], &role));
-        assert_eq!(shown.number, number, "the colleague sees who is coming");
+        assert_eq!(shown.number, number, "the target sees the transferee");
         world.advance(5_000);
         world.answers(call, third);
         assert_eq!(world.word(call), "bridged");
@@ -90,7 +90,7 @@ fn either_party_passes_the_other_one_on() {
         assert!(world.row(call).leg(asks).is_some_and(|leg| leg.is_live()));
         world.advance(limits::TRANSFER_LEFT_MS);
         let left = world.row(call).leg(asks).is_some_and(|leg| !leg.is_live());
-        assert!(left, "a phone that stays is hung up on");
+        assert!(left, "the transferor is released after the grace period");
         world.advance(20_000);
         hangs_up(&mut world, call, stays);
         let cdr = world.cdr(call);
@@ -111,7 +111,7 @@ fn party_passed_on_hears_on_while_its_phone_holds_and_resumes() {
         }
         let (call, caller, called) = talk(&mut world, "1001", "1002");
         // The callee sent early media.
-        world.seen.get_mut(&call).expect("it is seen").early = Some(called);
+        world.seen.get_mut(&call).expect("observed call").early = Some(called);
         refer(&mut world, call, called, "1003");
         assert_eq!(hears(&world, call, called), Audio::Silence);
         let wanted = music.map_or(Audio::Ringing, Audio::Music);
@@ -362,7 +362,7 @@ fn no_later_caller_overtakes_that_of_a_dead_phone() {
     for qualify_s in [None, Some(0)] {
         let mut site = site();
         let station = site.extensions.get_mut(&Extension::from("1001"));
-        station.expect("the site has it").qualify_s = qualify_s;
+        station.expect("configured extension").qualify_s = qualify_s;
         let mut world = World::with_site(site);
         world.register("1001", "desk", 3_600);
         world.sign_in("amy");
@@ -395,7 +395,7 @@ fn each_failed_transfer_stays_in_the_record() {
     hangs_up(&mut world, call, caller);
     let all = transfers(&world, call);
     assert_eq!(all.len(), limits::TRANSFERS_PER_CALL - 1);
-    let (last, failed) = all.split_last().expect("there are several");
+    let (last, failed) = all.split_last().expect("at least one transfer");
     assert_eq!(last.2, 200);
     assert!(failed.iter().all(|one| one.2 == 404), "{failed:?}");
 }
@@ -431,7 +431,7 @@ fn caller_is_passed_on_to_a_queue() {
     assert_eq!(cdr.queue.as_ref().map(|queue| queue.as_str()), Some("sales"));
     assert_eq!(cdr.agent.as_ref().map(|agent| agent.as_str()), Some("dan"));
     assert_eq!((cdr.wait_ms(), cdr.talk_ms), (Some(3_000), 15_000));
-    let first = cdr.transferred_talks().next().expect("the first talk is kept");
+    let first = cdr.transferred_talks().next().expect("the first conversation is retained");
     assert_eq!(first.talk_ms, 10_000);
     assert_eq!(world.figure("support").talk_ms, 10_000);
     assert_eq!(world.figure("sales").talk_ms, 5_000);
@@ -460,7 +460,7 @@ fn transfer_outside_is_a_call_of_the_party_that_asks() {
     for barred in [false, true] {
         let mut site = site();
         let spec = site.extensions.get_mut(&Extension::from("1002"));
-        spec.expect("the site has it").calls_out = Some(u32::from(!barred));
+        spec.expect("configured extension").calls_out = Some(u32::from(!barred));
         let mut world = World::with_site(site);
         world.register("1001", "desk", 3_600);
         world.register("1002", "desk", 3_600);
@@ -489,7 +489,7 @@ fn transfer_outside_is_a_call_of_the_party_that_asks() {
 fn each_party_outside_counts_when_two_are_connected() {
     let mut site = site();
     let spec = site.extensions.get_mut(&Extension::from("1001"));
-    spec.expect("the site has it").calls_out = Some(3);
+    spec.expect("configured extension").calls_out = Some(3);
     let mut world = World::with_site(site);
     let (call, caller, first) = talk(&mut world, "1001", "05550");
     refer(&mut world, call, caller, "05551");

@@ -22,7 +22,7 @@ const NOTICE: BlobId = BlobId([9; 32]);
 fn site_with(rule: RecordRule) -> Site {
     let mut site = site();
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").record = Some(rule);
+    support.expect("configured queue").record = Some(rule);
     site
 }
 
@@ -73,7 +73,7 @@ fn add_number(site: &mut Site, number: &str, extension: &str, rule: RecordRule) 
 
 fn press(world: &mut World, call: CallId, key: char) {
     let leg = world.caller_leg(call);
-    let key = DtmfDigit::parse(key).expect("a key");
+    let key = DtmfDigit::parse(key).expect("valid DTMF digit");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
 }
@@ -92,14 +92,14 @@ fn change(world: &mut World, recording: RecordingId, change: RecordingChange) ->
 fn a_queue_records_its_calls_and_the_record_names_it() {
     let mut world = staffed(site_with(RecordRule::Always));
     let call = world.call("anonymous", "4008");
-    assert!(kept(&world).is_empty(), "nobody talks yet");
+    assert!(kept(&world).is_empty(), "not answered yet");
     world.agent_answers(call);
     let (caller, amy) = (world.caller_leg(call), world.far_leg(call));
-    let id = world.row(call).recording.id.expect("it is recorded");
-    let own = tape(&world, call).expect("it runs");
+    let id = world.row(call).recording.id.expect("the call is recorded");
+    let own = tape(&world, call).expect("recording is active");
     assert_eq!(own.recording, id);
     assert!(own.customers.iter().eq([&caller]) && own.others.iter().eq([&amy]));
-    let row = kept(&world).pop().expect("its row is there from the beginning");
+    let row = kept(&world).pop().expect("the row exists from the start");
     assert_eq!((row.id, row.call, row.ended_at), (id, call, None));
     // Hold is not recorded.
     world.observe(call, vec![held(amy, true)]);
@@ -110,7 +110,7 @@ fn a_queue_records_its_calls_and_the_record_names_it() {
     assert_eq!(tape(&world, call), Some(own));
     hangs_up(&mut world, call, caller);
     assert_eq!(world.cdr(call).recording, Some(id));
-    let row = kept(&world).pop().expect("it is kept");
+    let row = kept(&world).pop().expect("stored recording");
     assert!(row.ended_at.is_some() && row.agents.contains(&AgentId::from("amy")));
     assert_eq!(row.queue, Some(QueueName::from("support")));
 }
@@ -119,7 +119,7 @@ fn a_queue_records_its_calls_and_the_record_names_it() {
 fn the_strictest_rule_counts() {
     let mut site = site_with(RecordRule::Always);
     let amy = site.agents.get_mut(&AgentId::from("amy"));
-    amy.expect("the site has her").record = Some(RecordRule::Never);
+    amy.expect("configured agent").record = Some(RecordRule::Never);
     let mut world = staffed(site);
     let call = served(&mut world);
     assert_eq!(world.row(call).recording.id, None);
@@ -134,7 +134,7 @@ fn callers_are_told_and_may_refuse() {
     let mut world = staffed(announced(RecordRule::Always));
     let waits = world.call("anonymous", "4008");
     let caller = world.caller_leg(waits);
-    assert!(world.seen[&waits].legs[&caller].informed, "told while waiting");
+    assert!(world.seen[&waits].legs[&caller].informed, "the notice plays in the queue");
     press(&mut world, waits, '9');
     world.agent_answers(waits);
     assert_eq!(tape(&world, waits), None);
@@ -146,7 +146,7 @@ fn callers_are_told_and_may_refuse() {
     press(&mut world, talks, '9');
     assert_eq!((tape(&world, talks), kept(&world).len()), (None, 0));
     world.leaves(talks);
-    assert!(kept(&world).is_empty(), "the end of the call keeps nothing");
+    assert!(kept(&world).is_empty(), "hangup stores no recording");
     for refused in [waits, talks] {
         let record = world.cdr(refused);
         assert_eq!((record.recording, record.recording_refused), (None, true));
@@ -182,18 +182,18 @@ fn somebody_of_the_house_records_when_it_is_wanted() {
     assert_eq!(tape(&world, call).map(|tape| tape.recording), id);
     record(&mut world, call, false);
     assert_eq!(tape(&world, call), None);
-    assert_eq!(dials(&mut world), id, "one recording for a call");
+    assert_eq!(dials(&mut world), id, "one recording per call");
 }
 
 #[test]
 fn the_next_owner_goes_on_with_the_same_recording() {
     let mut world = staffed(site_with(RecordRule::Always));
     let call = served(&mut world);
-    let before = tape(&world, call).expect("it runs");
+    let before = tape(&world, call).expect("recording is active");
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
-    let after = tape(&world, call).expect("it goes on");
+    let after = tape(&world, call).expect("recording continues");
     assert_eq!(after.recording, before.recording);
     assert!(after.epoch > before.epoch);
     assert_eq!(after.customers, before.customers);
@@ -237,7 +237,7 @@ fn a_policy_change_applies_immediately_and_survives_failover_and_hold() {
 fn signing_in_applies_the_agents_rule_to_a_call_in_progress() {
     let mut site = site();
     let amy = site.agents.get_mut(&AgentId::from("amy"));
-    amy.expect("the site has her").record = Some(RecordRule::Always);
+    amy.expect("configured agent").record = Some(RecordRule::Always);
     let mut world = World::with_site(site);
     for extension in ["1001", "1006"] {
         world.register(extension, "desk", 3_600);
@@ -308,19 +308,19 @@ fn a_party_who_comes_later_is_told_before_it_is_recorded() {
     world.run();
     let third = world.leg_at(call, "sip:1006@desk");
     world.answers(call, third);
-    let runs = tape(&world, call).expect("it goes on");
+    let runs = tape(&world, call).expect("recording continues");
     assert!(runs.others.contains(&third));
     // The same state, but before the third party has heard the notice.
     let mut seen = world.seen[&call].clone();
-    seen.legs.get_mut(&third).expect("it is up").informed = false;
+    seen.legs.get_mut(&third).expect("observed leg").informed = false;
     let effects = reconcile_plan(Some(&world.row(call)), &seen);
     let is_told = |leg: LegId| effects.contains(&Effect::Hear(leg, Audio::Informs(NOTICE)));
-    assert!(is_told(third) && !is_told(caller), "the others talk on");
+    assert!(is_told(third) && !is_told(caller), "only the new party hears the notice");
     let taped = effects.iter().find_map(|effect| match effect {
         Effect::Record(tape) => tape.clone(),
         _ => None,
     });
-    assert!(!taped.expect("it goes on").others.contains(&third));
+    assert!(!taped.expect("recording continues").others.contains(&third));
 }
 
 #[test]
@@ -330,7 +330,7 @@ fn never_holds_for_an_agent_who_is_not_signed_in() {
             let mut site = site();
             add_number(&mut site, "4010", "1001", RecordRule::Always);
             let spec = site.agents.get_mut(&AgentId::from("amy"));
-            spec.expect("the site has her").record = amy;
+            spec.expect("configured agent").record = amy;
             let mut world = World::with_site(site);
             world.register("1001", "desk", 3_600);
             if works_elsewhere {
@@ -363,14 +363,14 @@ fn never_holds_for_a_number_to_which_a_caller_is_passed_on() {
 fn a_recording_names_all_queues_that_are_heard_in_it() {
     let mut site = site_with(RecordRule::Always);
     let sales = site.queues.get_mut(&QueueName::from("sales"));
-    sales.expect("the site has it").record = Some(RecordRule::Always);
+    sales.expect("configured queue").record = Some(RecordRule::Always);
     let mut world = staffed(site);
     world.register("1004", "desk", 3_600);
     world.sign_in("dan");
     let call = served(&mut world);
     let amy = world.far_leg(call);
     let queues = |world: &World| {
-        let row = kept(world).pop().expect("it is recorded");
+        let row = kept(world).pop().expect("stored recording");
         let names = row.queues.iter().map(ToString::to_string);
         names.collect::<Vec<_>>()
     };
@@ -378,7 +378,7 @@ fn a_recording_names_all_queues_that_are_heard_in_it() {
     refer(&mut world, call, amy, "4009");
     let dan = world.leg_at(call, "sip:1004@desk");
     world.answers(call, dan);
-    assert_eq!(queues(&world), ["sales", "support"], "while it goes on");
+    assert_eq!(queues(&world), ["sales", "support"], "updated during the call");
 }
 
 #[test]
@@ -420,7 +420,7 @@ fn old_recordings_go_unless_somebody_holds_them() {
     assert_eq!(change(&mut world, ids[1], review), Reply::Done);
     assert_eq!(change(&mut world, ids[1], RecordingChange::Hold(true)), Reply::Done);
     let reply = change(&mut world, ids[1], RecordingChange::Remove);
-    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "it is held");
+    assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "on legal hold");
     assert_eq!(change(&mut world, ids[0], RecordingChange::Remove), Reply::Done);
     assert_eq!(kept(&world).len(), 2);
     world.advance(2 * DAY_MS + 120_000);
@@ -436,7 +436,7 @@ fn old_recordings_go_unless_somebody_holds_them() {
 fn a_recording_is_played_at_a_phone_and_keys_skip() {
     let mut world = staffed(site_with(RecordRule::Always));
     let call = served(&mut world);
-    let id = world.row(call).recording.id.expect("it is recorded");
+    let id = world.row(call).recording.id.expect("the call is recorded");
     world.leaves(call);
     let dial = |plays: RecordingId| Command::Dial {
         id: String::new(),
@@ -497,7 +497,7 @@ fn has(world: &mut World, node: u64, recording: RecordingId, samples: Option<u64
 /// Records a call to its end.
 fn recorded(world: &mut World) -> RecordingId {
     let call = served(world);
-    let id = world.row(call).recording.id.expect("it is recorded");
+    let id = world.row(call).recording.id.expect("the call is recorded");
     propose_key(world, id, 7);
     world.leaves(call);
     id
@@ -508,11 +508,11 @@ fn a_recording_keeps_its_first_key_until_it_is_deleted() {
     let mut world = staffed(site_with(RecordRule::Always));
     let id = recorded(&mut world);
     propose_key(&mut world, id, 8);
-    assert_eq!(kept(&world)[0].key, [7], "sound is sealed with it");
+    assert_eq!(kept(&world)[0].key, [7], "the audio is encrypted with the first key");
     assert_eq!(change(&mut world, id, RecordingChange::Remove), Reply::Done);
     propose_key(&mut world, id, 9);
     has(&mut world, 1, id, Some(5));
-    assert!(kept(&world).is_empty(), "nothing brings it back");
+    assert!(kept(&world).is_empty(), "late commands do not resurrect it");
 }
 
 #[test]
@@ -548,7 +548,7 @@ fn nodes_are_woken_when_the_row_of_a_recording_changes() {
         assert_eq!(is_woken(&world), is_new, "{samples:?}");
     }
     assert_eq!(change(&mut world, id, RecordingChange::Remove), Reply::Done);
-    assert!(is_woken(&world), "its sound is to be deleted");
+    assert!(is_woken(&world), "the audio must be deleted");
 }
 
 #[test]
@@ -556,7 +556,7 @@ fn copies_spread_to_a_second_zone_once_it_is_up() {
     let mut world = staffed(site_with(RecordRule::Always));
     let id = recorded(&mut world);
     let need = |world: &World| {
-        let row = kept(world).pop().expect("it is kept");
+        let row = kept(world).pop().expect("stored recording");
         world.state(|state| (state.is_under_replicated(&row), state.next_replica_node(&row).map(|node| node.0)))
     };
     crate::cluster::zones::set_zones(&mut world);
@@ -577,23 +577,23 @@ fn a_new_copy_is_made_for_a_removed_node_only() {
     let mut world = staffed(site_with(RecordRule::Always));
     let id = recorded(&mut world);
     let next = |world: &World| {
-        let row = kept(world).pop().expect("it is kept");
+        let row = kept(world).pop().expect("stored recording");
         world.state(|state| state.next_replica_node(&row))
     };
-    assert_eq!(next(&world), None, "those with a part of it come first");
+    assert_eq!(next(&world), None, "nodes with partial audio come first");
     has(&mut world, 1, id, Some(100));
     assert!(next(&world).is_some());
     has(&mut world, 2, id, Some(100));
     world.node_down(2, 1);
     world.run();
-    assert_eq!(next(&world), None, "it is only off");
+    assert_eq!(next(&world), None, "the node is only down");
     world.act(Action::Forget { node: NodeId(2) });
     assert_eq!(next(&world), Some(NodeId(3)));
     let late = has(&mut world, 2, id, Some(100));
     assert!(matches!(refusal(&late), Rejection::NotFound(_)));
     has(&mut world, 3, id, Some(100));
     assert_eq!(next(&world), None);
-    let row = kept(&world).pop().expect("it is kept");
+    let row = kept(&world).pop().expect("stored recording");
     let holders = world.state(|state| state.replica_nodes(&row));
     assert!(holders.into_iter().eq([NodeId(1), NodeId(3)]));
 }

@@ -77,13 +77,13 @@ const MOVES: [Move; 9] = [
 fn set_rule(site: &mut Site, campaign: &mut CampaignSpec, source: Source, rule: RecordRule) {
     let rule = Some(rule);
     match source {
-        Source::Agent => site.agents.get_mut(&"amy".into()).expect("the test has set it up").record = rule,
-        Source::Queue => site.queues.get_mut(&"support".into()).expect("the test has set it up").record = rule,
-        Source::Client => site.clients.get_mut(&"acme".into()).expect("the test has set it up").record = rule,
+        Source::Agent => site.agents.get_mut(&"amy".into()).expect("configured agent").record = rule,
+        Source::Queue => site.queues.get_mut(&"support".into()).expect("configured queue").record = rule,
+        Source::Client => site.clients.get_mut(&"acme".into()).expect("configured client").record = rule,
         Source::Campaign => campaign.record = rule,
         Source::Number => {
             for number in ["4008", "4010", "5000"] {
-                site.numbers.get_mut(number).expect("the test has set it up").record = rule;
+                site.numbers.get_mut(number).expect("configured number").record = rule;
             }
         }
     }
@@ -95,7 +95,7 @@ fn world(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
         (site.menus, site.flows, site.numbers) = (ivr.menus, ivr.flows, ivr.numbers);
         let acme = ClientSpec { queues: ["support".into()].into(), ..ClientSpec::default() };
         site.clients.insert("acme".into(), acme);
-        site.extensions.get_mut(&"1001".into()).expect("the test has set it up").client = Some("acme".into());
+        site.extensions.get_mut(&"1001".into()).expect("configured extension").client = Some("acme".into());
         site.parking.insert("701".into(), ParkSpec { return_ms: 60_000, ..ParkSpec::default() });
         campaign.client = Some("acme".into());
         change(site, campaign);
@@ -148,7 +148,7 @@ fn start(world: &mut World, how: Start) -> CallId {
         }
         Start::Manual => _ = world.call("1001", "062345678"),
     }
-    let call = world.state(|state| *state.calls.keys().last().expect("the test has set it up"));
+    let call = world.state(|state| *state.calls.keys().last().expect("a call was started"));
     answer_all(world, call);
     call
 }
@@ -158,7 +158,7 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
     let row = world.row(call);
     let own = if row.from.extension.is_some() { LegRole::Caller } else { LegRole::Agent("amy".into()) };
     let leg = |is_amy: bool| -> LegId {
-        row.connected_legs().find(|leg| (leg.role == own) == is_amy).expect("the test has set it up").id
+        row.connected_legs().find(|leg| (leg.role == own) == is_amy).expect("a connected leg").id
     };
     let (amy, customer, by) = (leg(true), leg(false), Some("1001".into()));
     match how {
@@ -182,7 +182,7 @@ fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
             world.call("1004", "701");
         }
     }
-    let call = world.state(|state| state.call_of_leg(customer).expect("the test has set it up").id);
+    let call = world.state(|state| state.call_of_leg(customer).expect("the customer is in a call").id);
     answer_all(world, call);
     let dan = [LegRole::Agent("dan".into()), LegRole::Extension("1004".into())];
     assert!(world.row(call).peers(customer).any(|leg| dan.contains(&leg.role)), "{how:?}");

@@ -63,13 +63,13 @@ fn pause(agent: &str) -> Command {
 fn trail(world: &World) -> Vec<AuditRow> {
     let rows = world.copy.rows.scan(Table::Audit, &[], None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
-    rows.map(|row| row.expect("an entry of this version")).collect()
+    rows.map(|row| row.expect("decodable audit row")).collect()
 }
 
 fn conflict(reply: &Reply) -> &str {
     match refusal(reply) {
         Rejection::Conflict(why) => why,
-        other => panic!("no conflict: {other:?}"),
+        other => panic!("expected a conflict: {other:?}"),
     }
 }
 
@@ -80,17 +80,17 @@ fn a_command_names_its_author_in_events_and_audit_trail() {
     assert_eq!(give(&mut world, Author::Token(sue), pause("amy")), Reply::Done);
     let events = world.events();
     let told = events.iter().find(|event| event.kind == "agent.state" && event.fields[0].1 == Value::from("paused"));
-    let author = told.expect("she is paused").fields.last().cloned();
+    let author = told.expect("amy's pause event").fields.last().cloned();
     assert_eq!(author, Some(("author".to_string(), Value::from("sue"))));
     let reply = give(&mut world, Author::Token(sue), pause("nobody"));
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)));
     world.sign_in("bob");
-    let last = world.events().pop().expect("bob is at work");
+    let last = world.events().pop().expect("bob's sign-in event");
     assert!(last.fields.iter().all(|(name, _)| name != "author"));
 
     let trail = trail(&world);
     let [created, done, refused] = trail.as_slice() else {
-        panic!("one entry for each command of a person: {trail:?}");
+        panic!("one entry per authored command: {trail:?}");
     };
     assert_eq!((created.by.as_str(), created.token), ("admin", None));
     assert_eq!(created.on, sue.to_string());
@@ -111,7 +111,7 @@ fn removal_of_a_node_is_noted_once() {
     assert_eq!(trail(&world).len(), 1);
     let again = give(&mut world, ADMIN, remove);
     assert!(matches!(refusal(&again), Rejection::NotFound(_)));
-    assert_eq!(trail(&world).len(), 2, "a refusal is noted");
+    assert_eq!(trail(&world).len(), 2, "a refusal is audited");
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
     assert_eq!(replies, [Reply::Done, Reply::Refused(Rejection::Unauthorized)]);
     assert_eq!(world.agent("amy").as_str(), "ready");
     assert!(matches!(refusal(&world.propose(revoke)), Rejection::NotFound(_)));
-    assert_eq!(trail(&world).len(), 1, "only how it was made");
+    assert_eq!(trail(&world).len(), 1, "only the creation is audited");
 }
 
 #[test]
@@ -244,7 +244,7 @@ fn tokens_of_agents_go_with_their_agents() {
     world.apply_site(without, 1);
     world.apply_site(site(), 2);
     let left: Vec<TokenId> = world.state(|state| state.tokens.keys().copied().collect());
-    assert!(left == [other], "{token} would be another person's");
+    assert!(left == [other], "{token} must not pass to a new agent of the same name");
 }
 
 #[test]
@@ -261,11 +261,11 @@ fn audit_trail_is_kept_as_long_as_records() {
         idempotency: None,
     });
     world.propose(long);
-    let entry = trail(&world).pop().expect("noted");
+    let entry = trail(&world).pop().expect("an audit entry");
     assert_eq!((entry.what.len(), entry.on.len()), (AUDIT_TEXT_BYTES, AUDIT_TEXT_BYTES));
     world.advance(2 * DAY_MS - 60_000);
     give(&mut world, ADMIN, pause("nobody"));
-    assert_eq!(trail(&world).len(), 2, "nothing goes early");
+    assert_eq!(trail(&world).len(), 2, "nothing is pruned early");
     world.advance(200_000);
     assert_eq!(trail(&world).len(), 1);
     assert!(trail(&world)[0].refused.is_some(), "the newer one stays");

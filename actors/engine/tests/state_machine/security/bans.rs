@@ -33,7 +33,7 @@ fn is_held_back(world: &World, source: &str, account: &str) -> bool {
     let source = source.parse().expect("an address");
     world.state(|state| {
         let here = state.is_account_banned(NodeId(1), source, account);
-        assert!(!here, "the node that has noticed it counts by itself");
+        assert!(!here, "the reporting node relies on its own counters");
         state.is_account_banned(NodeId(2), source, account)
     })
 }
@@ -88,7 +88,7 @@ fn phones_of_an_office_log_in_while_somebody_tries_all_accounts() {
         assert_eq!(hold(&world, source), Some(BanLevel::Logins));
         assert!(is_held_back(&world, source, "1002"));
     }
-    assert!(!is_held_back(&world, OFFICE, "1001"), "it has a phone there");
+    assert!(!is_held_back(&world, OFFICE, "1001"), "1001 is registered from there");
     assert!(is_held_back(&world, STRANGER, "1001"));
     restarts_equal(&world);
     // A persistent attacker is banned.
@@ -107,7 +107,7 @@ fn phones_of_an_office_log_in_while_somebody_tries_all_accounts() {
 #[test]
 fn carriers_are_not_held_back() {
     let mut site = site();
-    let trunk = site.trunks.values_mut().next().expect("the site has one");
+    let trunk = site.trunks.values_mut().next().expect("configured trunk");
     let sources = ["198.51.100.0/24", "2001:db8::5/128"];
     trunk.sources = sources.map(|one| one.parse().expect("a network")).to_vec();
     let mut world = World::with_site(site);
@@ -153,7 +153,7 @@ fn by_hand(world: &mut World, network: &str) -> Reply {
 #[test]
 fn ban_by_hand_spares_exchange_carriers_and_devices() {
     let mut site = site();
-    let trunk = site.trunks.values_mut().next().expect("the site has one");
+    let trunk = site.trunks.values_mut().next().expect("configured trunk");
     trunk.sources = vec!["203.0.113.0/28".parse().expect("a network")];
     let mut world = World::with_site(site);
     for (network, named) in [
@@ -217,5 +217,5 @@ fn sources_held_back_have_a_bound() {
         world.now += 1;
     }
     assert_eq!(world.state(State::banned_sources), limits::BANS);
-    assert_eq!(hold(&world, "10.0.0.0"), None, "the oldest made room");
+    assert_eq!(hold(&world, "10.0.0.0"), None, "the oldest is evicted");
 }

@@ -74,12 +74,12 @@ fn the_site_says_whose_calls_have_to_be_encrypted() {
 fn a_call_to_a_secure_destination_stays_secure() {
     let (to, out) = ("sips:sbc.example:5071", TrunkName::from("out"));
     let mut site = site();
-    let spec = site.trunks.get_mut(&out).expect("there");
+    let spec = site.trunks.get_mut(&out).expect("configured trunk");
     spec.destinations = vec![WeightedEntry::unweighted(to.to_string())];
     let mut world = World::with_site(site);
     let call = world.call("1001", "05550");
     let leg = world.leg_at(call, "sips:5550@sbc.example:5071");
     world.answers(call, leg);
     let reach = world.state(|state| state.destination_reachability(&(tenant(), out), to));
-    assert_eq!(reach, TrunkReachability::Up, "the answer is its");
+    assert_eq!(reach, TrunkReachability::Up, "the answer counts for this destination");
 }

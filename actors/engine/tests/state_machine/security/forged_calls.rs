@@ -96,7 +96,7 @@ fn forged_calls_leave_channels_of_a_trunk_to_real_ones() {
             real += 1;
         }
     }
-    assert_eq!(real, 8, "of ten channels");
+    assert_eq!(real, 8, "out of ten channels");
     restarts_equal(&world);
 }
 

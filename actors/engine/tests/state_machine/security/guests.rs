@@ -66,7 +66,7 @@ fn one_silent_stranger_at_a_time_has_an_agent() {
     let [first, next, third] = [(); 3].map(|()| stranger(&mut world, "4008"));
     let offered = |world: &World| [first, next].map(|call| world.offered_to(call));
     world.advance(SILENT_LOOK_MS - 1);
-    assert_eq!(offered(&world), [None, None], "something may still come");
+    assert_eq!(offered(&world), [None, None], "media may still arrive");
     world.advance(1);
     assert_eq!(offered(&world), [Some("bob".to_string()), None]);
     world.agent_answers(first);
@@ -77,7 +77,7 @@ fn one_silent_stranger_at_a_time_has_an_agent() {
     let ending = (record.disposition, record.cause);
     assert_eq!(ending, (Disposition::Abandoned, Cause::UNHEARD));
     let listed = world.state(|state| state.unreached.len());
-    assert_eq!(listed, 0, "nobody calls back");
+    assert_eq!(listed, 0, "not listed as abandoned");
     restarts_equal(&world);
     // The first guest sends media after all.
     speaks(&mut world, first);
@@ -99,7 +99,7 @@ fn silent_stranger_gets_only_an_agent_who_is_left_over() {
     assert_eq!(world.offered_to(known).as_deref(), Some("bob"));
     assert_eq!(world.offered_to(silent), None);
     world.advance(1);
-    assert!(!world.is_live(silent), "nobody is free");
+    assert!(!world.is_live(silent), "no agent is free");
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn stranger_who_is_heard_is_offered_at_once() {
 fn stranger_sent_to_another_queue_has_all_the_time_again() {
     let mut site = site();
     let [support, sales] = ["support", "sales"].map(QueueName::from);
-    let queue = site.queues.get_mut(&support).expect("the site has it");
+    let queue = site.queues.get_mut(&support).expect("configured queue");
     queue.treatment.max_wait = Some((15_000, Target::Queue(sales)));
     let mut world = World::with_site(site);
     let call = stranger(&mut world, "4008");
@@ -136,7 +136,7 @@ fn known_callers_go_before_strangers_who_wait_longer() {
         |world: &World| [first, known].map(|call| world.state(|state| state.queue_position(&state.calls[&call])));
     assert_eq!(places(&world), [Some(2), Some(1)]);
     let priority = world.row(first).visit.map(|visit| visit.own_priority());
-    assert_eq!(priority, Some(0), "as lists show it");
+    assert_eq!(priority, Some(0), "the displayed priority is unchanged");
     // Guests do not starve.
     world.advance(540_000);
     assert_eq!(places(&world), [Some(1), Some(2)]);
@@ -146,7 +146,7 @@ fn known_callers_go_before_strangers_who_wait_longer() {
 fn strangers_leave_half_of_the_places_to_others() {
     let mut site = site();
     let [support, sales] = ["support", "sales"].map(QueueName::from);
-    let queue = site.queues.get_mut(&support).expect("the site has it");
+    let queue = site.queues.get_mut(&support).expect("configured queue");
     queue.treatment.max_length = Some((4, Target::Queue(sales.clone())));
     let mut world = World::with_site(site);
     let strangers = [(); 3].map(|()| stranger(&mut world, "4008"));

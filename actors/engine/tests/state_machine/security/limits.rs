@@ -28,7 +28,7 @@ fn limited(change: impl FnOnce(&mut Site)) -> World {
 
 fn extension<'s>(site: &'s mut Site, name: &str) -> &'s mut ExtensionSpec {
     let spec = site.extensions.get_mut(&Extension::from(name));
-    spec.expect("the site has it")
+    spec.expect("configured extension")
 }
 
 /// The limits of extension 1001.
@@ -38,7 +38,7 @@ fn own(site: &mut Site) -> &mut LimitSpec {
 
 fn of_trunk<'s>(site: &'s mut Site, name: &str) -> &'s mut LimitSpec {
     let spec = site.trunks.get_mut(&TrunkName::from(name));
-    &mut spec.expect("the site has it").limits
+    &mut spec.expect("configured trunk").limits
 }
 
 fn payer(extension: &str) -> Payer {
@@ -168,7 +168,7 @@ fn talk_ends_within_its_last_minute_after_a_tone() {
             break;
         }
         let row = world.row(call);
-        let caller = row.caller().expect("the caller talks");
+        let caller = row.caller().expect("the caller's leg");
         if row.steady_audio(caller) == Audio::Tone(ConfirmationTone::Refused) {
             tones.push(step * 500);
         }
@@ -228,7 +228,7 @@ fn limits_hold_while_nodes_die() {
     let other = world.invite_at(2, "1002", "85550");
     assert_eq!(refused_with(&other), Cause::LIMIT);
     world.advance(2_000);
-    assert!(!world.is_live(call), "two minutes are over");
+    assert!(!world.is_live(call), "the two minutes are used up");
     world.call("1002", "85550");
     restarts_equal(&world);
 }
@@ -346,7 +346,7 @@ fn callback_counts_for_the_agent_who_makes_it() {
         let mut world = World::with_site(site);
         let call = world.call("+4930123456", "4008");
         let leg = world.caller_leg(call);
-        let key = DtmfDigit::parse('1').expect("a key");
+        let key = DtmfDigit::parse('1').expect("valid DTMF digit");
         world.observe(call, vec![Observation::KeyPressed { leg, key }]);
         world.run();
         world.register("1002", "desk", 3_600);
@@ -519,7 +519,7 @@ proptest! {
                     world.propose_all(&calls);
                 }
             }
-            prop_assert!(carriers.look(&world, most(calls)), "calls at once");
+            prop_assert!(carriers.look(&world, most(calls)), "concurrent calls");
             prop_assert!(carriers.minutes() <= minutes, "{} minutes", carriers.minutes());
             let begun = carriers.begun_lately(TimeMs(world.now));
             prop_assert!(begun <= most(per_hour), "{begun} calls within an hour");

@@ -23,7 +23,7 @@ fn agent(name: &str) -> Subject {
 fn answers_and_abandons_are_compared_with_the_queues_target() {
     let mut site = site();
     let name = queue_key("support").1;
-    let spec = site.queues.get_mut(&name).expect("is there");
+    let spec = site.queues.get_mut(&name).expect("configured queue");
     (spec.sl_ms, spec.short_abandon_ms) = (7_000, 3_000);
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
@@ -86,7 +86,7 @@ fn the_parts_of_handling_add_up_to_the_agents_busy_time() {
     }
     assert_eq!(world.agent_figure("bob").busy_ms, 71_000);
     let cdr = world.cdr(call);
-    assert_eq!(cdr.talk_ms, 57_000, "the record's talk has the hold in it");
+    assert_eq!(cdr.talk_ms, 57_000, "CDR talk time includes hold");
 }
 
 #[test]
@@ -137,12 +137,12 @@ fn caller_passed_on_without_a_question_is_counted_once() {
             world.node_down(owner.0, 1);
             world.run();
         }
-        assert_eq!(transfers(&world), (0, 0), "nobody has answered yet");
+        assert_eq!(transfers(&world), (0, 0), "the target has not answered yet");
         let colleague = world.leg_at(call, "sip:1002@desk");
         world.answers(call, colleague);
         world.advance(60_000);
         world.leaves(call);
-        assert_eq!(transfers(&world), (1, 1), "node dies: {node_dies}");
+        assert_eq!(transfers(&world), (1, 1), "node fails: {node_dies}");
     }
     let (mut world, call, amy) = served_by_amy();
     refer(&mut world, call, amy, "4009");
@@ -172,7 +172,7 @@ fn caller_passed_on_after_a_question_is_counted_once() {
 
 #[test]
 fn callers_who_come_back_or_are_parked_are_no_transfers() {
-    for way in ["refused", "parked", "the phone dies"] {
+    for way in ["refused", "parked", "phone failure"] {
         let (mut world, call, amy) = served_by_amy();
         match way {
             "refused" => {

@@ -28,7 +28,7 @@ fn world() -> World {
         *site = statements::outsourced(menu::house());
         site.hours = hours;
         site.workplace.outcomes.push("question".into());
-        let acme = site.clients.get_mut(&"acme".into()).expect("the test has set it up");
+        let acme = site.clients.get_mut(&"acme".into()).expect("configured client");
         acme.numbers.insert("5000".into());
         acme.greeting = Some(GREETING);
         (campaign.client, campaign.wrap_ms) = (Some("acme".into()), OUTBOUND_WRAP_MS);
@@ -207,13 +207,13 @@ proptest! {
         prop_assert_eq!(of(Subject::Ivr("menu:main".into())), expected.ivr);
         prop_assert_eq!(of(Subject::Client("acme".into())).outbound, expected.campaign_calls);
 
-        let terms = world.state(|state| statements::terms(0, state.site(&tenant()).expect("the test has set it up")));
+        let terms = world.state(|state| statements::terms(0, state.site(&tenant()).expect("applied site")));
         let statement = statements::statement(&world, &[terms]);
         let support = world.figure("support");
         prop_assert_eq!(statement.handling_ms(), support.mean_handling_ms());
         prop_assert_eq!(&of_calls(&statement.counters())[..3], &of_calls(&support)[..3]);
         let orders = statement.charges.iter().find(|one| matches!(one.per, PricedUnit::Outcome(_)));
-        prop_assert_eq!(orders.expect("the test has set it up").units, expected.orders);
+        prop_assert_eq!(orders.expect("an outcome charge").units, expected.orders);
     }
 }
 
@@ -222,7 +222,7 @@ fn transfer_keeps_first_wait_and_each_outcome() {
     let mut world = world();
     let call = transferred(&mut world, "+4930555", (12_000, 30_000));
     let cdr = world.cdr(call);
-    assert_eq!((cdr.first_wait().expect("the test has set it up").ms, cdr.total_wait_ms()), (12_000, 14_000));
+    assert_eq!((cdr.first_wait().expect("the call was queued").ms, cdr.total_wait_ms()), (12_000, 14_000));
     assert_eq!(cdr.first_answered_at(), Some(cdr.started_at.plus(12_000)));
     let outcomes = |world: &World| {
         let subjects = [

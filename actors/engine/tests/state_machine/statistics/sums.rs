@@ -18,7 +18,7 @@ use crate::harness::World;
 pub fn check(world: &World) {
     let cdrs = world.cdrs();
     let recorded: BTreeSet<CallId> = cdrs.iter().map(|cdr| cdr.call).collect();
-    assert_eq!(cdrs.len(), recorded.len(), "a call left two records");
+    assert_eq!(cdrs.len(), recorded.len(), "duplicate CDR");
     cdrs.iter().for_each(segments_add_up);
     world.state(|state| {
         // Agents who answered too late still hear the late-answer notice.
@@ -31,7 +31,7 @@ pub fn check(world: &World) {
         let all = world.arrived.len() + world.refused;
         // Callback attempts have no arrival.
         let own = cdrs.iter().filter(|cdr| cdr.callback.is_none());
-        assert_eq!(own.count() + live.count(), all, "a call left no record");
+        assert_eq!(own.count() + live.count(), all, "missing CDR");
         let mut live = state.calls.keys();
         assert!(live.all(|call| recorded.contains(call) == too_late.contains(call)));
         figures_match_records(state, &cdrs);
@@ -46,7 +46,7 @@ pub fn check(world: &World) {
                 Some(holder) => up(holder) && !row.barred.contains_key(&holder),
                 None => running.all(|node| row.barred.contains_key(&node.id)),
             };
-            assert!(kept, "{} is not held as it could be", row.address);
+            assert!(kept, "{} has no valid holder", row.address);
         }
     });
 }
@@ -54,7 +54,7 @@ pub fn check(world: &World) {
 /// A call's segments add up to its talk time, except after a transfer (ringing in between) or in a conference (one
 /// segment per party).
 fn segments_add_up(cdr: &CdrRow) {
-    let ms = |one: &Segment| one.to.expect("a record has no open part").since(one.from);
+    let ms = |one: &Segment| one.to.expect("all CDR segments are closed").since(one.from);
     let is_talk = |one: &&Segment| matches!(one.kind, SegmentKind::Talk | SegmentKind::Hold);
     let talked: u64 = cdr.segments.iter().filter(is_talk).map(ms).sum();
     let is_shared = |one: &Segment| one.kind == SegmentKind::Conference;
@@ -207,5 +207,5 @@ fn quarters_add_up(world: &World, state: &State, cdrs: &[CdrRow]) {
     // A transfer to a colleague counts for no queue, and a pickup at a plain extension for no agent.
     let taken_over = count_answers(state, cdrs, |one| one.queue.is_none());
     let picked_up = count_answers(state, cdrs, |one| one.agent.is_none());
-    assert_eq!(by_queues + taken_over, by_agents + picked_up, "each answer is one agent's");
+    assert_eq!(by_queues + taken_over, by_agents + picked_up, "each answer belongs to one agent");
 }

@@ -36,13 +36,13 @@ fn the_script_takes_turns_and_counts_nowhere() {
     assert!(refusal(&start(&mut world)).to_string().contains("on a call"));
     refer(&mut world, call, leg, "4008");
     assert!(world.row(call).visit.is_none());
-    let key = DtmfDigit::parse('#').expect("a key");
+    let key = DtmfDigit::parse('#').expect("valid DTMF digit");
     world.observe(call, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(hears(&world, call, leg), Audio::MenuPrompt(PROMPT, 0));
     world.observe(call, vec![Observation::Confirmed { leg }]);
     world.advance(120_000);
-    let row = TrainingRow::read(&world.copy.rows, call).expect("it has ended");
+    let row = TrainingRow::read(&world.copy.rows, call).expect("training row");
     assert_eq!(row.duration_ms / 1_000, 120);
     assert_eq!(world.agent("amy"), AgentState::Ready);
     assert!(world.cdrs().is_empty());
@@ -55,7 +55,7 @@ fn the_script_takes_turns_and_counts_nowhere() {
 fn an_unanswered_call_is_no_missed_offer() {
     let (mut world, call, _) = ringing();
     world.advance(300_000);
-    let row = TrainingRow::read(&world.copy.rows, call).expect("it has ended");
+    let row = TrainingRow::read(&world.copy.rows, call).expect("training row");
     assert_eq!((row.recording, row.duration_ms), (None, 0));
     assert_eq!((world.cdrs().len(), world.agent_figure("amy").missed), (0, 0));
 }

@@ -41,7 +41,7 @@ fn transcripts_and_jobs_go_with_their_recordings() {
         world.agent_answers(call);
         world.leaves(call);
         world.advance(60_000);
-        world.cdr(call).recording.expect("it is recorded")
+        world.cdr(call).recording.expect("the call is recorded")
     });
     let counts = |world: &World| {
         [Table::Transcript, Table::TranscriptQueue].map(|table| world.copy.rows.scan(table, &[], None, 9).len())
@@ -58,7 +58,7 @@ fn transcripts_and_jobs_go_with_their_recordings() {
     goes_on(&mut world, erasure);
     finish(&mut world, erased, "This is Anna");
     assert_eq!(counts(&world), [2, 1]);
-    let row = TranscriptRow::read(&world.copy.rows, other).expect("it stays");
+    let row = TranscriptRow::read(&world.copy.rows, other).expect("the other transcript remains");
     assert_eq!(row.utterances[0].text, "Ring her on [erased]");
     world.advance(2 * DAY_MS);
     world.propose(Command::Tick);

@@ -83,20 +83,20 @@ fn record_leaves_out_the_digit_for_an_outside_line() {
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!((cdr.calling_and_called(), cdr.direction()), (("1001", "5550"), CdrDirection::Out));
-    assert!(!cdr.is_abandoned(), "nobody outside has");
+    assert!(!cdr.is_abandoned(), "an outbound call is not abandoned");
 }
 
 #[test]
 fn record_of_a_refused_call_leaves_that_digit_out_too() {
     let mut site = two_trunks(5);
     let own = site.extensions.get_mut(&Extension::from("1001"));
-    own.expect("the site has it").calls_out = Some(0);
+    own.expect("configured extension").calls_out = Some(0);
     let mut world = World::with_site(site);
     let refused = refused_with(&world.invite_at(1, "1001", "85550"));
     assert_eq!(refused, Cause::CALLS_OUT);
-    let cdr = world.cdrs().pop().expect("it left a record");
+    let cdr = world.cdrs().pop().expect("a CDR");
     assert_eq!(cdr.calling_and_called(), ("1001", "5550"));
-    assert_eq!(cdr.to, "85550", "it can be found as it was dialled");
+    assert_eq!(cdr.to, "85550", "searchable as dialled");
 }
 
 pub fn refused_with(reply: &Reply) -> Cause {
@@ -171,7 +171,7 @@ fn a_channel_is_seized_in_the_commit_that_makes_the_leg() {
         .collect();
     let replies = world.propose_all(&arrivals);
     let taken = replies.iter().filter(|reply| matches!(reply, Reply::Call { .. }));
-    assert_eq!(taken.count(), 60, "two hundred at once, one entry");
+    assert_eq!(taken.count(), 60, "200 arrivals in one entry");
     assert_eq!(in_use(&world, "a"), 60);
     assert_eq!(row(&world, "a", |row| row.peak), 60);
 }
@@ -183,20 +183,20 @@ fn failover_goes_to_the_next_destination_and_the_next_trunk() {
     world.phones.insert(A2.into(), Phone::Silent);
     world.phones.insert(B1.into(), Phone::Answers);
     let call = world.call("1001", "95550");
-    assert_eq!(rung(&world, call), A2, "503 at once: the next destination");
+    assert_eq!(rung(&world, call), A2, "a 503 fails over to the next destination");
     let silent = world.leg(call, is_out).id;
     world.observe(call, vec![says_nothing(silent)]);
     assert_eq!(rung(&world, call), B1);
-    assert_eq!((in_use(&world, "a"), in_use(&world, "b")), (1, 1), "the silent attempt may still be counted there");
+    assert_eq!((in_use(&world, "a"), in_use(&world, "b")), (1, 1), "the unanswered attempt still holds its channel");
     world.run();
-    assert_eq!(in_use(&world, "a"), 0, "taken back");
+    assert_eq!(in_use(&world, "a"), 0, "the channel is released");
     assert_eq!(world.word(call), "bridged");
     world.leaves(call);
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Answered);
     let tried: Vec<_> =
         cdr.legs.iter().filter_map(|leg| Some((leg.target.as_ref()?.uri.as_str(), leg.cause?.status))).collect();
-    assert_eq!(tried, [(A1, 503), (A2, 408), (B1, 200)], "one record, all attempts");
+    assert_eq!(tried, [(A1, 503), (A2, 408), (B1, 200)], "one CDR lists all attempts");
     assert_eq!((in_use(&world, "a"), in_use(&world, "b")), (0, 0));
 }
 
@@ -218,7 +218,7 @@ fn the_next_carrier_gets_a_call_that_the_first_refuses() {
         world.phones.insert(uri.into(), Phone::Refuses(403));
     }
     let call = world.call("1001", "95550");
-    assert_eq!(world.cdr(call).cause.status, 403, "the caller is told so");
+    assert_eq!(world.cdr(call).cause.status, 403, "the caller gets the final status");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn attempt_that_made_room_for_the_next_does_not_count() {
     world.observe(call, vec![says_nothing(silent)]);
     assert_eq!(rung(&world, call), A2);
     let live = world.row(call).leg(silent).is_some_and(LegRow::is_live);
-    assert!(live, "it is still being ended");
+    assert!(live, "the leg is still being cancelled");
     let payer = (tenant(), "1001".into());
     assert_eq!(world.state(|state| state.outbound_call_count(&payer)), 1);
 }
@@ -281,7 +281,7 @@ fn a_silent_last_destination_goes_on() {
 #[test]
 fn no_second_sees_more_calls_than_allowed() {
     let mut site = two_trunks(1_000);
-    site.trunks.get_mut(&TrunkName::from("a")).expect("there").cps = 3;
+    site.trunks.get_mut(&TrunkName::from("a")).expect("configured trunk").cps = 3;
     let mut world = World::with_site(site);
     let mut begun = Vec::new();
     for _ in 0..200 {
@@ -293,13 +293,13 @@ fn no_second_sees_more_calls_than_allowed() {
     for window in begun.windows(4) {
         assert!(window[3] - window[0] >= 1_000, "{window:?}");
     }
-    assert_eq!(begun.len(), 12, "and as many as allowed: {begun:?}");
+    assert_eq!(begun.len(), 12, "the full rate is used: {begun:?}");
 }
 
 #[test]
 fn the_far_end_sees_the_number_the_trunk_says() {
     let mut site = two_trunks(5);
-    site.trunks.get_mut(&TrunkName::from("a")).expect("there").caller_id = CallerId::Fixed("4008".into());
+    site.trunks.get_mut(&TrunkName::from("a")).expect("configured trunk").caller_id = CallerId::Fixed("4008".into());
     let mut world = World::with_site(site);
     let call = world.call("1001", "85550");
     let shown = |world: &World, call: &CallRow| {
@@ -350,7 +350,7 @@ fn channels_of_a_dead_node_become_free_again() {
     let full = world.invite_at(1, "1004", "85550");
     assert_eq!(refused_with(&full), Cause::CONGESTION);
     let left = orphaned_legs(&world);
-    assert_eq!(left.len(), 4, "the callers' legs are told too");
+    assert_eq!(left.len(), 4, "the callers' legs are orphaned too");
     let outward = world.state(|state| {
         let rows = state.orphaned_legs.values();
         rows.filter(|row| row.trunk.is_some())
@@ -360,19 +360,19 @@ fn channels_of_a_dead_node_become_free_again() {
     assert_eq!(outward.len(), 2);
     for (_, checkpoint, teller) in &outward {
         assert_eq!(checkpoint.as_deref(), Some(&[1, 2, 3][..]));
-        let (node, address) = teller.expect("somebody tells them");
+        let (node, address) = teller.expect("a node ends the orphaned legs");
         assert_ne!(node, NodeId(2));
         assert_eq!(world.state(|state| state.holder(address)), Some(node));
     }
     let told = Command::Released { legs: vec![outward[0].0] };
     assert_eq!(world.propose(told.clone()), Reply::Done);
-    assert_eq!(world.propose(told), Reply::Done, "told twice");
+    assert_eq!(world.propose(told), Reply::Done, "release is idempotent");
     restarts_equal(&world);
     assert_eq!(in_use(&world, "a"), 2);
     assert_eq!(row(&world, "a", |row| row.doubtful), 0);
     world.advance(limits::ORPHANED_LEG_MS);
     restarts_equal(&world);
-    assert_eq!(in_use(&world, "a"), 1, "after a while it is given up");
+    assert_eq!(in_use(&world, "a"), 1, "released after the timeout");
     assert_eq!(row(&world, "a", |row| (row.doubtful, row.peak)), (1, 3));
     let doubts = world.events().into_iter().filter(|event| event.kind == "trunk.doubtful");
     assert_eq!(doubts.map(|event| event.entity).collect::<Vec<_>>(), ["a"]);
@@ -395,7 +395,7 @@ fn a_channel_is_doubtful_when_its_end_was_never_reported() {
     let call = world.call("1001", "85550");
     let leg = world.leg(call, is_out).id;
     world.ends(call, leg, Cause::SILENCE);
-    assert_eq!(row(&world, "a", |row| row.doubtful), 2, "nobody answered");
+    assert_eq!(row(&world, "a", |row| row.doubtful), 2, "the far end did not respond");
 }
 
 #[test]
@@ -568,6 +568,6 @@ proptest! {
         for (meta, batch) in &world.log {
             other.apply(*meta, batch);
         }
-        prop_assert!(other.rows == world.copy.rows, "the log gives the same rows again");
+        prop_assert!(other.rows == world.copy.rows, "replaying the log yields the same rows");
     }
 }

@@ -62,7 +62,7 @@ fn a_destination_that_is_down_is_tried_last() {
     see(&mut world, SECOND, Some(503));
     assert_eq!(reach(&world), TrunkReachability::Down);
     assert_eq!(way(&mut world, "95550"), B1, "the other trunk");
-    assert_eq!(way(&mut world, "85550"), A1, "better than no way");
+    assert_eq!(way(&mut world, "85550"), A1, "the only route is still tried");
     let again = Copy::restored(&world.copy.rows);
     assert_eq!(again.words(), world.copy.words());
     see(&mut world, FIRST, None);
@@ -79,7 +79,7 @@ fn no_call_goes_out_over_a_trunk_out_of_use() {
     assert_eq!(world.act(using(false)), Reply::Done);
     assert_eq!(way(&mut world, "95550"), B1, "the other trunk");
     let coming = world.call("via-a", "4008");
-    assert!(world.is_live(coming), "calls that come in are taken");
+    assert!(world.is_live(coming), "inbound calls are still accepted");
     assert_eq!(world.act(using(true)), Reply::Done);
     assert_eq!(way(&mut world, "95550"), A1);
 }
@@ -101,7 +101,7 @@ fn without_checks_calls_show_whether_a_destination_answers() {
     assert_eq!(way(&mut world, "95550"), A2);
     world.advance(DESTINATION_REST_MS);
     let call = world.call("1001", "95550");
-    assert_eq!(rung(&world, call), A1, "somebody has to find out");
+    assert_eq!(rung(&world, call), A1, "retried after the cooldown");
     let leg = world.leg(call, is_out).id;
     world.ends(call, leg, Cause::BUSY);
     assert_eq!(reach(&world), TrunkReachability::Up, "a busy far end has answered");
@@ -112,7 +112,7 @@ fn without_checks_calls_show_whether_a_destination_answers() {
 fn a_host_is_called_at_all_its_addresses_in_one_turn() {
     let mut world = World::with_site(checked_every(0));
     let call = world.call("1001", "95550");
-    let addresses = ["192.0.2.1:5060", "192.0.2.2:5060"].map(|one| one.parse().expect("one"));
+    let addresses = ["192.0.2.1:5060", "192.0.2.2:5060"].map(|one| one.parse().expect("a socket address"));
     for tried in 1..=addresses.len() {
         let leg = world.leg(call, is_out).id;
         let other_than = Some(addresses[tried - 1]);
@@ -125,14 +125,14 @@ fn a_host_is_called_at_all_its_addresses_in_one_turn() {
     }
     let leg = world.leg(call, is_out).id;
     world.observe(call, vec![says_nothing(leg)]);
-    assert_eq!(rung(&world, call), A2, "it had no other address");
+    assert_eq!(rung(&world, call), A2, "no addresses are left");
     let leg = world.leg(call, is_out).id;
     assert_eq!(world.row(call).addresses_tried(leg), []);
     let failures = |state: &State| {
         let row = &state.trunks[&(tenant(), TrunkName::from("a"))];
         row.destinations[FIRST].failures
     };
-    assert_eq!(world.state(failures), 1, "the host has failed, once");
+    assert_eq!(world.state(failures), 1, "one failure per host");
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn caller_never_waits_long_for_a_dead_carrier() {
         world.ends(call, leg, Cause::SILENCE);
     }
     let cause = world.cdr(call).cause;
-    assert!(cause.status >= 400, "the caller is answered: {cause:?}");
+    assert!(cause.status >= 400, "the caller gets a final response: {cause:?}");
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn destinations_that_leave_the_site_are_forgotten() {
     see(&mut world, FIRST, Some(408));
     see(&mut world, SECOND, Some(408));
     let mut site = checked_every(30);
-    let trunk = site.trunks.get_mut(&TrunkName::from("a")).expect("there");
+    let trunk = site.trunks.get_mut(&TrunkName::from("a")).expect("configured trunk");
     trunk.destinations.remove(0);
     world.apply_site(site, 1);
     assert_eq!(reach(&world), TrunkReachability::Down);

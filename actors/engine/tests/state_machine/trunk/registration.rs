@@ -22,7 +22,7 @@ fn telco() -> TenantKey<TrunkName> {
 /// Trunk `a` registers, trunk `b` does not.
 fn registering(auth: TrunkAuth) -> Site {
     let mut site = two_trunks(5);
-    let trunk = site.trunks.get_mut(&telco().1).expect("there");
+    let trunk = site.trunks.get_mut(&telco().1).expect("configured trunk");
     trunk.auth = auth;
     trunk.account = Some(Account {
         user: "co1".to_owned(),
@@ -35,7 +35,7 @@ fn registering(auth: TrunkAuth) -> Site {
 /// A status report from the node that maintains the registration.
 fn seen(world: &World, is_up: bool, is_failing: bool) -> RegistrarReport {
     let address = world.state(|state| state.registration_address(&telco()));
-    let address = address.expect("a node holds one");
+    let address = address.expect("a registration address");
     RegistrarReport {
         tenant: tenant(),
         trunk: telco().1,
@@ -113,7 +113,7 @@ fn failures_count_from_the_first_one() {
 fn the_registered_address_outlives_its_holder() {
     let mut world = World::with_site(registering(TrunkAuth::Register));
     let address = |world: &World| world.state(|state| state.registration_address(&telco()));
-    let before = address(&world).expect("a node holds one");
+    let before = address(&world).expect("a registration address");
     let old = seen(&world, true, false);
     let holder = world.state(|state| state.holder(before)).expect("held");
     world.node_down(holder.0, 1);
@@ -141,7 +141,7 @@ fn an_account_leaves_with_its_password_and_registration() {
     assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![7]));
     // A new channel limit keeps the registration; a new user name resets it.
     let mut site = registering(TrunkAuth::Register);
-    let trunk = |site: &mut Site| site.trunks.remove(&telco().1).expect("there");
+    let trunk = |site: &mut Site| site.trunks.remove(&telco().1).expect("configured trunk");
     let mut spec = trunk(&mut site);
     spec.channels = 9;
     site.trunks.insert(telco().1, spec);

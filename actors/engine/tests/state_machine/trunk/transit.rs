@@ -229,7 +229,7 @@ fn number_shown_outside_is_one_of_the_house() {
     ] {
         let mut site = beside_old();
         let out = site.trunks.get_mut(&TrunkName::from("out"));
-        out.expect("there").caller_id = rule.clone();
+        out.expect("configured trunk").caller_id = rule.clone();
         let mut world = World::with_site(site);
         let call = world.call(from, to);
         let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
@@ -248,9 +248,9 @@ fn extension_shows_a_number_of_its_own_outside() {
     ] {
         let mut site = beside_old();
         let out = site.trunks.get_mut(&TrunkName::from("out"));
-        out.expect("there").caller_id = rule.clone();
+        out.expect("configured trunk").caller_id = rule.clone();
         let line = site.extensions.get_mut(&Extension::from("1001"));
-        line.expect("there").caller_id = Some(own.clone());
+        line.expect("configured extension").caller_id = Some(own.clone());
         let mut world = World::with_site(site);
         let call = world.call("1001", "030123");
         let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));

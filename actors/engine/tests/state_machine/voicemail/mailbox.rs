@@ -74,7 +74,7 @@ pub fn heard(world: &World, call: CallId) -> MailboxAudio {
             assert_eq!(row.prompt().map(|(number, _)| number), Some(prompt));
             sound
         }
-        other => panic!("the caller hears {other:?}"),
+        other => panic!("expected mailbox audio, got {other:?}"),
     }
 }
 
@@ -92,14 +92,14 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
 }
 
 fn press(world: &mut World, call: CallId, key: char) {
-    let key = DtmfDigit::parse(key).expect("a key");
+    let key = DtmfDigit::parse(key).expect("valid DTMF digit");
     answers(world, call, MenuAnswer::Key(key));
 }
 
 /// Reports the recording as stored, with or without a second replica.
 fn saved(world: &mut World, call: CallId, is_safe: bool) {
     let row = world.row(call);
-    let recording = row.replicating_recording().expect("it is to be saved").recording;
+    let recording = row.replicating_recording().expect("a recording awaits replication").recording;
     let leg = row.caller().expect("there is a caller").id;
     let kept = Observation::SoundKept { leg, recording, is_safe, is_silent: false };
     world.observe(call, vec![kept]);
@@ -145,7 +145,7 @@ fn a_message_is_saved_once_two_nodes_have_it() {
         assert_eq!(world.seen[&call].tape, None);
         answers(&mut world, call, MenuAnswer::Silence);
         assert_eq!(heard(&world, call), MailboxAudio::Tone);
-        let tape = world.seen[&call].tape.clone().expect("it is recorded");
+        let tape = world.seen[&call].tape.clone().expect("recording has started");
         assert_eq!(tape.customers.len() + tape.others.len(), 1);
         world.advance(5_000);
         // Only # ends the message.
@@ -174,7 +174,7 @@ fn messages_end_by_themselves_and_short_ones_are_none() {
     world.advance(limits::NO_ANSWER_MS);
     answers(&mut world, call, MenuAnswer::Silence);
     world.advance(limits::MESSAGE_MS_MAX);
-    assert!(world.row(call).replicating_recording().is_some(), "it was long enough");
+    assert!(world.row(call).replicating_recording().is_some(), "the maximum length was reached");
     world.advance(limits::MESSAGE_SAVED_MS);
     assert_eq!(heard(&world, call), words([VoicemailPrompt::Unsaved]));
     world.leaves(call);
@@ -222,13 +222,13 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
         answers(&mut world, call, MenuAnswer::Silence);
         world.advance(4_000);
         press(&mut world, call, '#');
-        let saves = world.row(call).replicating_recording().expect("it is to be saved");
+        let saves = world.row(call).replicating_recording().expect("a recording awaits replication");
         spoken.push(saves.recording);
         saved(&mut world, call, is_safe);
         assert_eq!(heard(&world, call), words([told, VoicemailPrompt::NoMore, VoicemailPrompt::OptionsChoice]));
     }
     world.leaves(call);
-    assert_eq!(counts(&world, "1002"), (0, 0), "it is no message");
+    assert_eq!(counts(&world, "1002"), (0, 0), "a greeting is not a message");
     assert_eq!(sounds(&world), 1);
     let call = world.call("1005", "1002");
     world.advance(limits::NO_ANSWER_MS);
@@ -303,7 +303,7 @@ fn a_caller_who_is_passed_on_comes_back_instead() {
             refer(&mut world, call, called, "1002");
         }
         world.advance(limits::TRANSFER_RING_MS);
-        assert_eq!(world.word(call), "bridged", "asks first: {asks_first}");
+        assert_eq!(world.word(call), "bridged", "attended: {asks_first}");
     }
 }
 
@@ -358,11 +358,11 @@ fn an_agent_hears_a_message_and_then_the_customer_rings() {
         let row = state.callbacks.get(&origin)?;
         matches!(row.state, CallbackState::Offered { .. }).then(|| row.state.call())?
     });
-    let offer = offer.expect("bob is asked");
+    let offer = offer.expect("an offer to bob");
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answers(offer, leg);
     assert!(matches!(hears(&world, offer, leg), Audio::Replay(_, 0, 0)));
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("valid DTMF digit");
     world.observe(offer, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     assert_eq!(world.word(offer), "dialling");
@@ -385,7 +385,7 @@ fn all_messages_of_a_caller_are_heard_before_one_call() {
         let mut rows = state.callbacks.values();
         rows.find_map(|row| row.state.call())
     });
-    let offer = offer.expect("bob is asked");
+    let offer = offer.expect("an offer to bob");
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answers(offer, leg);
     for heard in 1..=2 {
@@ -402,13 +402,13 @@ fn a_mailbox_is_enough_for_agents_to_call_back() {
     let mut site = house();
     site.routes[0].strip = 1;
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").treatment.callback = Some(Callback::for_voicemail());
+    support.expect("configured queue").treatment.callback = Some(Callback::for_voicemail());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     let waiting = world.call("+4930555", "4008");
     for key in ['0', '1'].into_iter().filter_map(DtmfDigit::parse) {
         let means = world.state(|state| state.accepts_dtmf(&state.calls[&waiting], key));
-        assert!(!means, "callers cannot ask for it");
+        assert!(!means, "callers cannot request a callback");
     }
     world.leaves(waiting);
     leaves_message(&mut world, "+4930556", "5000", 3_000);
@@ -418,10 +418,10 @@ fn a_mailbox_is_enough_for_agents_to_call_back() {
         let mut rows = state.callbacks.values();
         rows.find_map(|row| row.state.call())
     });
-    let offer = offer.expect("bob is asked");
+    let offer = offer.expect("an offer to bob");
     let leg = world.leg_at(offer, "sip:1002@desk");
     world.answers(offer, leg);
-    let key = DtmfDigit::parse('1').expect("a key");
+    let key = DtmfDigit::parse('1').expect("valid DTMF digit");
     world.observe(offer, vec![Observation::KeyPressed { leg, key }]);
     world.run();
     let dialled = world.leg(offer, |role| matches!(role, LegRole::Trunk(..)));
@@ -458,7 +458,7 @@ fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
         first.map(|row| row.id)
     });
     let remove = |message: RecordingId| Command::Message { tenant: tenant(), message, change: VoicemailChange::Remove };
-    let first = first.expect("it is full");
+    let first = first.expect("the mailbox has messages");
     assert_eq!(world.propose(remove(first)), Reply::Done);
     assert!(matches!(world.propose(remove(first)), Reply::Refused(_)));
     for (from, hears) in [(stranger, VoicemailPrompt::Full), (customer, VoicemailPrompt::Greeting)] {
@@ -493,7 +493,7 @@ fn one_extension_fills_a_quarter_of_a_mailbox() {
 fn a_message_is_mailed_once_if_the_site_names_an_address() {
     let mut site = house();
     let own = site.mailboxes.all.get_mut(&MailboxName::from("1002"));
-    own.expect("1002 has one").email = Some("anna@example.com".to_owned());
+    own.expect("1002 has a mailbox").email = Some("anna@example.com".to_owned());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     let due = |world: &World| {
@@ -519,7 +519,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
         let other = state.voicemails_in(&mailbox("support")).next();
         other.map(|row| row.id)
     });
-    let other = other.expect("it is there");
+    let other = other.expect("stored message");
     let passed_on = change(other, VoicemailChange::PassOn("1002".into()));
     assert_eq!(world.propose(passed_on), Reply::Done);
     let still_due = [(other, "anna@example.com".to_owned())];
@@ -547,7 +547,7 @@ fn offer(world: &World) -> CallId {
         let mut rows = state.callbacks.values();
         rows.find_map(|row| row.state.call())
     });
-    offer.expect("bob is asked")
+    offer.expect("an offer to bob")
 }
 
 /// The announcement to be played to the agent in this call.
@@ -599,7 +599,7 @@ fn message_that_a_phone_could_not_play_is_new_again() {
     leaves_message(&mut world, "1005", "1002", 3_000);
     let mailbox = mailbox("1002");
     let sound = world.state(|state| state.voicemails_in(&mailbox).next().map(|row| row.id));
-    let sound = sound.expect("it is there");
+    let sound = sound.expect("stored message");
     let reply = world.propose(Command::Dial {
         id: String::new(),
         tenant: tenant(),
@@ -647,7 +647,7 @@ fn agent_hears_that_no_sound_is_there_before_the_customer_rings() {
         assert_eq!(told(&world, offer), Some(Announcement::SoundMissing));
         world.run();
         assert_eq!(world.word(offer), "dialling");
-        assert_eq!(counts(&world, "support"), (1, 0), "nobody has heard it");
+        assert_eq!(counts(&world, "support"), (1, 0), "the message is still new");
         assert_eq!(lost(&world, "support"), usize::from(is_lost));
     }
 }
@@ -658,7 +658,7 @@ fn hears_uncalled(from: &str) -> (World, CallId, LegId) {
     site.routes[0].strip = 1;
     site.tariff.numbers = vec![NumberRule::deny("+33")];
     let support = site.queues.get_mut(&QueueName::from("support"));
-    support.expect("the site has it").treatment.callback = Some(Callback::for_voicemail());
+    support.expect("configured queue").treatment.callback = Some(Callback::for_voicemail());
     let mut world = World::with_site(site);
     world.register("1002", "desk", 36_000);
     leaves_message(&mut world, from, "5000", 3_000);
@@ -699,7 +699,7 @@ fn agent_hears_a_message_whose_caller_cannot_be_called() {
         let (mut world, offer, leg) = hears_uncalled(from);
         world.observe(offer, vec![Observation::Confirmed { leg }]);
         assert_eq!(told(&world, offer), Some(Announcement::NotCalled), "{from}");
-        assert_eq!(world.row(offer).legs.len(), 1, "nobody is dialled");
+        assert_eq!(world.row(offer).legs.len(), 1, "the caller is not dialled");
         assert_eq!(counts(&world, "support"), (0, 1), "{from}");
         assert!(world.state(|state| state.callbacks.is_empty()), "{from}");
         world.run();

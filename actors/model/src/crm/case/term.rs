@@ -158,7 +158,7 @@ mod tests {
         for (text, shown) in
             [("2 days", "2 days"), ("1 day", "1 day"), (" 90  minutes ", "90 minutes"), ("1 hours", "1 hour")]
         {
-            let term = SlaDuration::parse(text).unwrap_or_else(|| panic!("{text} is a term"));
+            let term = SlaDuration::parse(text).unwrap_or_else(|| panic!("{text} should parse"));
             assert_eq!(term.to_string(), shown);
         }
         for text in ["", "2", "days", "0 days", "-1 day", "2 months", "9999 days"] {
@@ -180,7 +180,7 @@ mod tests {
             ("2 days", at(5, 10), at(8, 17)),
             ("10 days", at(700, 10), at(714, 17)),
         ] {
-            let term = SlaDuration::parse(text).expect("a term");
+            let term = SlaDuration::parse(text).expect("valid duration");
             let end = term.deadline(from, Some(&open), &clock);
             assert_eq!(end, wanted, "{text} from {from}");
         }

@@ -280,7 +280,7 @@ mod tests {
             assert_eq!(clock.today(), day(today));
             assert_eq!(
                 clock.days_since(day("2026-09-01")),
-                clock.part(clock.today(), DatePart::Day).expect("a day") - 1
+                clock.part(clock.today(), DatePart::Day).expect("valid date") - 1
             );
         }
         assert_eq!(here.format_date(Date::Time(now)), "2026-09-21 01:30");

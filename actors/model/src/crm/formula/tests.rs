@@ -79,7 +79,7 @@ fn type_of(value: &Value<'_>) -> Type {
         Value::Text(_) => Type::Text,
         Value::Date(_) => Type::Date,
         Value::Missing | Value::Texts(_) | Value::Span(_) => {
-            panic!("no field of the page: {value:?}")
+            panic!("unsupported field value: {value:?}")
         }
     }
 }
@@ -102,17 +102,17 @@ fn rows<const CELLS: usize>(head: [&str; CELLS]) -> Vec<[&'static str; CELLS]> {
         } else if cells == head {
             is_in = true;
         } else if is_in && !line.starts_with("|---") {
-            rows.push(cells.try_into().expect("as many cells as the head has"));
+            rows.push(cells.try_into().expect("row width matches the header"));
         }
     }
-    assert!(!rows.is_empty(), "the page has a table {head:?}");
+    assert!(!rows.is_empty(), "no table with header {head:?}");
     rows
 }
 
 /// Builds a record from a table row whose first cell is its event date.
 fn record(names: &[&str], values: &[&'static str]) -> Made {
     let Value::Date(happened) = literal(values[0]) else {
-        panic!("{} is no day", values[0]);
+        panic!("{} is not a date", values[0]);
     };
     let mut record = Made { happened: Some(happened), ..Made::default() };
     for (name, value) in names.iter().zip(values).skip(1) {
@@ -170,7 +170,7 @@ fn mistakes_of_the_page_get_their_answer() {
             Ok(formula) => formula.check(&*CUSTOMER).into_iter().next(),
             Err(fault) => Some(fault),
         };
-        let fault = fault.unwrap_or_else(|| panic!("{text} has no fault"));
+        let fault = fault.unwrap_or_else(|| panic!("{text} should fail"));
         assert_eq!(fault.to_string(), answer, "{text}");
     }
 }
@@ -180,7 +180,7 @@ fn the_explanation_of_the_page_is_given() {
     let (_, behind) = PAGE.split_once("## Why").expect("a heading");
     let example = behind.split("```").nth(1).expect("an example");
     let example = example.strip_prefix("text\n").expect("plain text");
-    let (text, wanted) = example.split_once("\n\n").expect("an answer");
+    let (text, wanted) = example.split_once("\n\n").expect("the expected output");
     let reasons = formula(text).explain(&*CUSTOMER, &clock());
     let lines: Vec<String> = reasons.iter().map(ToString::to_string).collect();
     assert_eq!(lines.join("\n"), wanted.trim_end());
@@ -360,7 +360,7 @@ fn messages_stay_short_however_long_the_formula_is() {
     assert_eq!(faults.len(), 300);
     assert!(faults.iter().all(|fault| fault.to_string().len() < 500));
     let fault = Formula::parse(&format!("name \"{}\"", "x".repeat(2_000)));
-    assert!(fault.expect_err("no sign").to_string().len() < 500);
+    assert!(fault.expect_err("missing operator").to_string().len() < 500);
 }
 
 #[test]
@@ -413,8 +413,8 @@ fn a_formula_ends_however_many_records_there_are() {
             panic!("{text} is {value:?}");
         };
         let seen = usize::try_from(millionths / 1_000_000).expect("a count");
-        assert!((least..=most).contains(&seen), "{text} has seen {seen}");
-        assert!(dealer.shown.get() <= most, "{text} reads too much");
+        assert!((least..=most).contains(&seen), "{text} counted {seen} records");
+        assert!(dealer.shown.get() <= most, "{text} read too many records");
     }
 }
 
@@ -422,10 +422,10 @@ fn a_formula_ends_however_many_records_there_are() {
 fn a_formula_is_kept_as_its_text() {
     for text in ["tier  ==  'gold'", "written by a newer program ???", ""] {
         let written = encode(text);
-        let read: Formula = decode(&written).expect("any text is read");
+        let read: Formula = decode(&written).expect("any text decodes");
         assert_eq!((read.text(), encode(&read)), (text, written));
     }
-    let unread = decode::<Formula>(&encode("")).expect("any text is read");
+    let unread = decode::<Formula>(&encode("")).expect("any text decodes");
     assert_eq!(unread, Formula::default());
     assert!(!unread.matches(&*CUSTOMER, &clock()));
 }

@@ -136,9 +136,9 @@ mod tests {
     #[test]
     fn the_best_fifth_is_a_fifth() {
         for (what, values, wanted) in [
-            ("all differ", (1..=1_000).collect::<Vec<i64>>(), 790..=810),
-            ("most have nothing", [vec![0; 900], vec![5; 100]].concat(), 5..=5),
-            ("some are not known", [vec![-1; 80], vec![7; 20]].concat(), 7..=7),
+            ("distinct values", (1..=1_000).collect::<Vec<i64>>(), 790..=810),
+            ("mostly zero", [vec![0; 900], vec![5; 100]].concat(), 5..=5),
+            ("mostly missing", [vec![-1; 80], vec![7; 20]].concat(), 7..=7),
         ] {
             let least = spreads(values.into_iter()).cutoff("best", 20, None);
             let least = least.expect(what);
@@ -146,7 +146,7 @@ mod tests {
             assert!(is_wanted, "{what}: {least}");
         }
         let alike = spreads([3; 100].into_iter());
-        assert_eq!(alike.cutoff("best", 20, None), None, "nobody is better");
+        assert_eq!(alike.cutoff("best", 20, None), None, "equal values have no top fifth");
     }
 
     #[test]

@@ -286,12 +286,12 @@ mod tests {
         let mut answering = DigitCollector::default();
         assert_eq!(press(&mut answering, "12*34#", &expects), [digits("1234")]);
         answering.next_prompt();
-        assert_eq!(answering.drain_type_ahead(&expects), None, "# was no answer");
+        assert_eq!(answering.drain_type_ahead(&expects), None, "the trailing # is discarded");
         assert_eq!(press(&mut answering, "56#", &expects), [digits("56")]);
         answering.next_prompt();
         assert!(press(&mut answering, "7", &expects).is_empty() && answering.has_partial_input());
         assert_eq!(answering.on_timeout(&expects), Some(digits("7")));
-        assert_eq!(answering.on_timeout(&expects), None, "one answer for a prompt");
+        assert_eq!(answering.on_timeout(&expects), None, "one answer per prompt");
         answering.next_prompt();
         assert_eq!(answering.on_timeout(&expects), silence());
     }
@@ -366,7 +366,7 @@ mod tests {
 
     #[test]
     fn hash_is_an_answer_once_a_prompt_was_heard() {
-        let hash = DtmfDigit::parse('#').map(MenuAnswer::Key).expect("a key");
+        let hash = DtmfDigit::parse('#').map(MenuAnswer::Key).expect("valid digit");
         let hash = CollectedInput::from(hash);
         let mut answering = DigitCollector::default();
         assert_eq!(press(&mut answering, "12", &ExpectedInput::Digits(2)), [digits("12")]);
@@ -377,7 +377,7 @@ mod tests {
 
     #[test]
     fn a_caller_who_speaks_ends_with_one_key_alone() {
-        let hash = DtmfDigit::parse('#').expect("a key");
+        let hash = DtmfDigit::parse('#').expect("valid digit");
         let speaks = ExpectedInput::Only(Some(hash));
         let mut answering = DigitCollector::default();
         assert_eq!(press(&mut answering, "1#", &ExpectedInput::Key).len(), 1);
@@ -397,16 +397,16 @@ mod tests {
     #[test]
     fn early_keys_answer_the_questions_that_follow() {
         let mut answering = DigitCollector::default();
-        let one = CollectedInput::from(MenuAnswer::Key(DtmfDigit::parse('1').expect("a key")));
+        let one = CollectedInput::from(MenuAnswer::Key(DtmfDigit::parse('1').expect("valid digit")));
         assert_eq!(press(&mut answering, "1234", &ExpectedInput::Key), [one]);
         answering.next_prompt();
         let skipped = answering.drain_type_ahead(&ExpectedInput::Nothing);
-        assert_eq!(skipped, silence(), "an announcement");
+        assert_eq!(skipped, silence(), "type-ahead skips an announcement");
         answering.next_prompt();
         let next = answering.drain_type_ahead(&ExpectedInput::Digits(3));
         assert_eq!(next, Some(digits("234")));
         answering.next_prompt();
-        assert_eq!(answering.drain_type_ahead(&ExpectedInput::Key), None, "none are left");
+        assert_eq!(answering.drain_type_ahead(&ExpectedInput::Key), None, "the buffer is empty");
     }
 
     #[test]

@@ -159,14 +159,14 @@ mod tests {
     fn another_system_is_asked_only_about_possible_digits() {
         let pin = asked(false, Some("{account}/{digits}"));
         let SecretVerdict::Asks(question) = judged(&pin, "4711") else {
-            panic!("nobody is asked");
+            panic!("expected a lookup request");
         };
         assert_eq!(question.key.reveal(), "C7/4711");
         let wrong = SecretVerdict::Known(MenuAnswer::Code { is_right: false });
         assert_eq!(judged(&pin, "47"), wrong);
         let unknown = asked(false, Some("{caller}/{digits}"));
         let nobody = SecretVerdict::Known(MenuAnswer::Unchecked);
-        assert_eq!(judged(&unknown, "4711"), nobody, "the caller hides it");
+        assert_eq!(judged(&unknown, "4711"), nobody, "anonymous caller");
     }
 
     #[test]

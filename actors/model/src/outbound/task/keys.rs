@@ -195,7 +195,7 @@ mod tests {
         assert_eq!(id_of(&key(5, 7)), Some(TaskId(7)));
         assert_eq!(time_of(&key(5, 7)), Some(TimeMs(5)));
         let newest = |id| newest_first(by_campaign(&tenant, &campaign), TaskId(id));
-        assert!(newest(2) < newest(1), "the newest comes first");
+        assert!(newest(2) < newest(1), "newest first");
         assert_eq!(id_of(&newest(3)), Some(TaskId(3)));
         let longer = CampaignName::from("checks");
         assert!(!key(1, 1).starts_with(&waiting(&tenant, &longer)));

@@ -65,8 +65,8 @@ fn each_check_finds_its_fault() {
 #[test]
 fn certificate_that_ends_soon_is_found() {
     let at = |time: &str, zone: &str| {
-        let now = time.parse().expect("a time");
-        let zone = TimeZone::get(zone).expect("a zone");
+        let now = time.parse().expect("valid timestamp");
+        let zone = TimeZone::get(zone).expect("valid time zone");
         certificates_last(&[node("node_1", 1, "aa")], now, &zone)
     };
     let fine = at("2026-04-01T00:00:00Z", "Asia/Shanghai");
@@ -233,7 +233,7 @@ fn unmeasured_facts_are_unknown() {
 #[test]
 fn expiring_sip_certificate_is_found() {
     let nodes = [Node { sip_certificate_ends_at: Some("2026-06-20T00:00:00Z".into()), ..node("node_1", 1, "aa") }];
-    let at = |now: &str| certificates_last(&nodes, now.parse().expect("a time"), &TimeZone::UTC);
+    let at = |now: &str| certificates_last(&nodes, now.parse().expect("valid timestamp"), &TimeZone::UTC);
     assert!(at("2026-06-01T00:00:00Z").detail.starts_with("earliest expiry 2026-06-20"));
     assert_eq!(at("2026-06-10T00:00:00Z").outcome, Outcome::Wrong);
 }

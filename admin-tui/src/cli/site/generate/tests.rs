@@ -21,35 +21,35 @@ fn made(wanted: &NewSite) -> Result<String, Failure> {
 
 #[test]
 fn the_documented_example_is_what_the_command_writes() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let text = made(&wanted(folder.path())).expect("possible");
+    let folder = tempfile::tempdir().expect("temp dir");
+    let text = made(&wanted(folder.path())).expect("generated");
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/small-company.toml");
     if std::env::var_os("STROWGER_RECORD").is_some() {
         std::fs::write(path, &text).expect("the repository is writable");
     }
     let documented = std::fs::read_to_string(path).expect("the example");
     let hint = "STROWGER_RECORD=1 cargo test -p strowger the_documented_example";
-    assert!(text == documented, "docs/small-company.toml is old: {hint}\n{text}");
+    assert!(text == documented, "docs/small-company.toml is out of date: {hint}\n{text}");
 }
 
 #[test]
 fn number_of_the_company_is_shown_to_those_it_calls() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let mut wanted = wanted(folder.path());
-    let text = made(&wanted).expect("possible");
+    let text = made(&wanted).expect("generated");
     assert!(text.contains("\ncaller_id = \"fixed:+4930123450\""), "{text}");
     wanted.number = None;
     wanted.force = true;
-    let text = made(&wanted).expect("possible");
-    assert!(text.contains("\n# caller_id = "), "4008 is no number outside: {text}");
+    let text = made(&wanted).expect("generated");
+    assert!(text.contains("\n# caller_id = "), "4008 is not an external number: {text}");
 }
 
 #[test]
 fn carrier_that_wants_a_registration_gets_one() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let mut wanted = wanted(folder.path());
     wanted.trunk = vec!["4930555010@sip.telco.example".to_owned()];
-    let text = made(&wanted).expect("possible");
+    let text = made(&wanted).expect("generated");
     for part in [
         "with outbound registration",
         "registrar = \"sip:sip.telco.example\"\nuser = \"4930555010\"\n",
@@ -64,12 +64,12 @@ fn carrier_that_wants_a_registration_gets_one() {
 
 #[test]
 fn an_existing_file_is_replaced_only_by_force() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let mut wanted = wanted(folder.path());
     std::fs::write(&wanted.file, "mine").expect("written");
     let failure = made(&wanted).expect_err("refused");
     assert_eq!((failure.exit(), &*failure.problem().code), (Exit::Refused, "SW0921"));
-    let kept = std::fs::read_to_string(&wanted.file).expect("there");
+    let kept = std::fs::read_to_string(&wanted.file).expect("readable");
     assert_eq!(kept, "mine");
     wanted.force = true;
     assert!(made(&wanted).expect("forced").contains("[tenant]"));
@@ -77,14 +77,14 @@ fn an_existing_file_is_replaced_only_by_force() {
 
 #[test]
 fn phones_of_another_exchange_keep_their_passwords() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let table = folder.path().join("bulk.csv");
     let rows = "\u{feff}extension,password,name,voicemail,secret\n\
         201,,Anna Schmidt,novm,s3cret1\n202,,王小明,novm,s3cret2\n203,,Lager,novm,\n204,,,novm,\n\
         205,,,novm,\n";
     std::fs::write(&table, rows).expect("written");
     let wanted = NewSite { extensions_file: Some(table), ..wanted(folder.path()) };
-    let text = made(&wanted).expect("possible");
+    let text = made(&wanted).expect("generated");
     for part in [
         "[[extension]]\nfile = \"site-extensions.csv\"\n",
         "[[extension]]\nrange = \"203\"\nname = \"Lager\"\n",
@@ -102,12 +102,12 @@ fn phones_of_another_exchange_keep_their_passwords() {
 
 #[test]
 fn caller_ids_get_a_did_and_settings_reach_the_table() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let table = folder.path().join("users.csv");
     let rows = "Line,OutboundCallerID,VMEnable,VMPIN\n31,030 123450,1,0815\n32,030 123452,0,\n33,hidden,0,\n";
     std::fs::write(&table, rows).expect("written");
     let map = vec![("Line".to_owned(), "extension".to_owned())];
-    let text = made(&NewSite { extensions_file: Some(table), map, ..wanted(folder.path()) }).expect("possible");
+    let text = made(&NewSite { extensions_file: Some(table), map, ..wanted(folder.path()) }).expect("generated");
     assert_eq!(text.matches("[[number]]").count(), 2, "{text}");
     assert!(text.contains("number = \"030123452\"\ntarget = \"extension:32\""), "{text}");
     assert!(text.contains("range = \"33\""), "{text}");
@@ -117,7 +117,7 @@ fn caller_ids_get_a_did_and_settings_reach_the_table() {
 
 #[test]
 fn a_wrong_table_is_refused_with_its_line() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let table = folder.path().join("bulk.csv");
     for (rows, place, words) in [
         ("room,name\n1,a\n", "bulk.csv:1", "missing column extension"),
@@ -129,14 +129,14 @@ fn a_wrong_table_is_refused_with_its_line() {
         let wanted = NewSite { extensions_file: Some(table.clone()), ..wanted(folder.path()) };
         let problem = made(&wanted).expect_err(words).problem();
         assert!(problem.what.contains(words), "{problem:?}");
-        let told = problem.place.expect("a place");
+        let told = problem.place.expect("error location");
         assert!(told.ends_with(place), "{told}");
     }
 }
 
 #[test]
 fn facts_that_do_not_fit_are_refused() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let plan = |change: fn(&mut NewSite)| {
         let mut wanted = wanted(folder.path());
         change(&mut wanted);
@@ -161,7 +161,7 @@ fn facts_that_do_not_fit_are_refused() {
         site.country = Some("+1".to_owned());
         site.extensions = vec!["4001-4099".to_owned()];
     });
-    let usual = usual.expect("possible");
+    let usual = usual.expect("valid settings");
     assert_eq!(usual.name, "Müller-Söhne-GmbH");
     assert!(text::render_site(&usual).contains("configuration for Müller & Söhne GmbH."));
     assert_eq!(usual.domain, "mller-shne-gmbh.invalid");
@@ -172,7 +172,7 @@ fn facts_that_do_not_fit_are_refused() {
 
 #[test]
 fn a_wrong_answer_is_asked_for_again() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     // An empty answer selects the default.
     let answers = [
         "&",
@@ -196,8 +196,8 @@ fn a_wrong_answer_is_asked_for_again() {
     let mut site = NewSite { file: folder.path().join("site.toml"), ..NewSite::default() };
     let known = Known::default();
     let mut input = std::io::Cursor::new(answers.map(|answer| format!("{answer}\n")).concat());
-    site.ask(&known, &mut input).expect("every answer is there");
-    let plan = Plan::of(&site, &known).expect("checked answers fit");
+    site.ask(&known, &mut input).expect("enough answers");
+    let plan = Plan::of(&site, &known).expect("valid answers");
     assert_eq!(plan.name, "A.-Meyer-Co.");
     assert_eq!(plan.domain, "a-meyer-co.invalid");
     assert_eq!((&*plan.number, &*plan.queue), ("030123450", "main"));
@@ -211,7 +211,7 @@ fn a_wrong_answer_is_asked_for_again() {
         assert!(text.contains(part), "{part}: {text}");
     }
     let ended = NewSite::default().ask(&known, &mut std::io::Cursor::new("&\n"));
-    ended.expect_err("nobody answers any more");
+    ended.expect_err("input ended early");
 }
 
 #[test]
@@ -227,10 +227,10 @@ fn the_cluster_says_where_phones_find_it() {
         takeover: takeover.to_owned(),
     };
     assert_eq!(known.place(), place(&["192.0.2.9"], "address"));
-    let plan = Plan::of(&NewSite::default(), &known).expect("it says enough");
+    let plan = Plan::of(&NewSite::default(), &known).expect("defaults suffice");
     assert_eq!(plan.timezone.as_deref(), Some("Asia/Tokyo"));
     let own = ["192.0.2.2".to_owned()];
-    let named = super::place(&own, &known).expect("an address");
+    let named = super::place(&own, &known).expect("valid address");
     assert_eq!(named, place(&["192.0.2.2"], "reinvite"));
     known.site = toml::Table::new();
     assert_eq!(known.place(), place(&["192.0.2.1", "192.0.2.2"], "reinvite"));

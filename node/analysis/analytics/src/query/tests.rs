@@ -73,7 +73,7 @@ fn only_one_select_on_documented_tables_is_accepted() {
 fn periods_follow_the_time_zone_and_columns_are_unique() {
     let sql = "\u{feff}SELECT :from a, local_time(:to) a, :last_day, value, x'0a' FROM json_each('[1.5]'); -- end";
     let day = (TimeMs(1_793_462_400_000), TimeMs(1_793_548_800_000));
-    let zone = TimeZone::get("Asia/Shanghai").expect("known");
+    let zone = TimeZone::get("Asia/Shanghai").expect("valid time zone");
     let result = run(&Job::new("", sql).with_period(day, day.1, &zone)).expect("valid");
     assert_eq!(result.columns[..2], ["a", "a:2"]);
     assert_eq!(

@@ -157,7 +157,7 @@ mod tests {
             from: TimeMs(4 * QUARTER_MS),
             to: TimeMs(12 * QUARTER_MS),
         };
-        let list = intervals(&rows, vec![source], &wanted).expect("they are few");
+        let list = intervals(&rows, vec![source], &wanted).expect("within the query limit");
         let outcomes: Vec<_> = list.iter().map(|one| told(&one.outcomes)).collect();
         assert_eq!(outcomes, [[("order", 1)], [("question", 1)]]);
     }

@@ -3,7 +3,7 @@
 use super::*;
 
 fn at(text: &str) -> TimeMs {
-    parse_time(text, &TimeZone::UTC).expect("a moment")
+    parse_time(text, &TimeZone::UTC).expect("valid time")
 }
 
 #[test]
@@ -12,7 +12,7 @@ fn callers_within_target_do_not_lower_service_level() {
     let tally = StatsCounters { answered: 3, answered_in_target: 3, ..StatsCounters::default() };
     for (all, in_time, level) in [(0, 0, 1_000), (2, 2, 1_000), (2, 1, 750), (3, 0, 500)] {
         let figures = shown(&tally, Waiting { all, in_time, returned: 0 }, rule);
-        assert_eq!(figures.sl_permille, Some(level), "{all} wait");
+        assert_eq!(figures.sl_permille, Some(level), "{all} waiting");
         assert_eq!((figures.offered, figures.waiting), (3 + all, all));
     }
     let rush = Waiting { all: 9, in_time: 9, returned: 0 };

@@ -112,7 +112,7 @@ pub(super) async fn import(
         Err(why) => why,
     };
     if matches!(purpose, Purpose::History(_)) {
-        tracing::warn!(account = %session.id, uid = position.uid, why, "left an e-mail out of the history");
+        tracing::warn!(account = %session.id, uid = position.uid, why, "skipped an unreadable e-mail in the history import");
     } else {
         set_aside(session, download.raw.clone(), position, format!("{why} (UID {})", position.uid)).await?;
     }

@@ -141,7 +141,7 @@ mod tests {
         assert_eq!((profile.id.as_str(), profile.name.as_str()), ("4711", "Lee"));
         assert_eq!(profile.tier.as_deref(), Some("silver"));
         assert_eq!(profile.numbers.len(), 1);
-        assert!(card.columns.contains("city"), "what is empty there goes here");
+        assert!(card.columns.contains("city"), "a field that is empty in the CRM is cleared locally");
         for words in ["no city", "\"soon\"", "[[tier]] silver", "unknown agent amy"] {
             let is_told = doubts.iter().any(|doubt| doubt.contains(words));
             assert!(is_told, "{words}: {doubts:?}");

@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn a_copy_that_fails_rests_longer_each_time() {
-        assert_eq!(due_s(0, None), 0, "it was interrupted, or is wanted now");
+        assert_eq!(due_s(0, None), 0, "an interrupted or requested sync is due immediately");
         assert_eq!(due_s(0, Some(1_000)), 1_900);
         for (failures, wanted) in [(1, 1_060), (2, 1_120), (4, 1_480), (5, 1_900), (99, 1_900)] {
             assert_eq!(due_s(failures, Some(500)), wanted, "{failures} failures");

@@ -310,7 +310,7 @@ mod tests {
 
     #[test]
     fn intervals_follow_the_period_and_the_local_clock() {
-        let zone = TimeZone::get("Europe/Berlin").expect("known");
+        let zone = TimeZone::get("Europe/Berlin").expect("valid time zone");
         for (text, by, count) in [
             ("2026-03-29", None, Some(23)),
             ("2026-10-25", None, Some(25)),

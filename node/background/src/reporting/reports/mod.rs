@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn records_tell_no_more_of_callers_than_the_report_may() {
-        let root = tempfile::tempdir().expect("a folder");
+        let root = tempfile::tempdir().expect("temporary directory");
         let path = root.path().join("calls.csv");
         let period = (TimeMs(1), TimeMs(60_000));
         for (shows, number) in [(PrivacyLevel::Full, "+4915112345678"), (PrivacyLevel::LastFour, "****5678")] {
@@ -285,15 +285,15 @@ mod tests {
                 format: ReportFormat::Csv,
                 zone: TimeZone::UTC,
             };
-            table.write_calls(&OneCall, period, &path).expect("it is written");
-            let text = std::fs::read_to_string(&path).expect("a file");
+            table.write_calls(&OneCall, period, &path).expect("written");
+            let text = std::fs::read_to_string(&path).expect("readable file");
             assert!(text.contains(number), "{text}");
         }
     }
 
     #[test]
     fn a_file_is_named_by_report_and_period() {
-        let zone = TimeZone::get("Asia/Shanghai").expect("known");
+        let zone = TimeZone::get("Asia/Shanghai").expect("valid time zone");
         let due = |every| Due {
             tenant: "t".into(),
             name: "acme".into(),
@@ -310,30 +310,30 @@ mod tests {
 
     #[test]
     fn a_file_stays_only_if_it_gets_a_name() {
-        let root = tempfile::tempdir().expect("a folder");
+        let root = tempfile::tempdir().expect("temporary directory");
         let made = |name: &str| {
             let made = TempReport(root.path().join(name));
             std::fs::write(made.path(), "x").expect("written");
             made
         };
         drop(made("left"));
-        place(made("read").path(), root.path(), "daily 1.csv", "daily ").expect("placed");
-        let files = std::fs::read_dir(root.path()).expect("there").flatten();
+        place(made("read").path(), root.path(), "daily 1.csv", "daily ").expect("stored");
+        let files = std::fs::read_dir(root.path()).expect("readable directory").flatten();
         let names: Vec<_> = files.map(|file| file.file_name()).collect();
         assert_eq!(names, ["daily 1.csv"]);
     }
 
     #[test]
     fn the_oldest_files_of_a_report_make_room() {
-        let root = tempfile::tempdir().expect("a folder");
+        let root = tempfile::tempdir().expect("temporary directory");
         let folder = root.path().join("acme");
         for day in 0..limits::REPORT_FILES_KEPT + 3 {
             let from = root.path().join("made");
             std::fs::write(&from, "x").expect("written");
-            place(&from, &folder, &format!("daily {day:05}.csv"), "daily ").expect("placed");
+            place(&from, &folder, &format!("daily {day:05}.csv"), "daily ").expect("stored");
         }
         std::fs::write(folder.join("other 00000.csv"), "x").expect("written");
-        let files = std::fs::read_dir(&folder).expect("there").flatten();
+        let files = std::fs::read_dir(&folder).expect("readable directory").flatten();
         let names: Vec<String> = files.map(|file| file.file_name().to_string_lossy().into_owned()).collect();
         assert_eq!(names.len(), limits::REPORT_FILES_KEPT + 1);
         assert!(!names.contains(&"daily 00002.csv".to_owned()));

@@ -269,7 +269,7 @@ mod tests {
                 email: vec!["boss@example.com".to_owned()],
                 ..ReportSpec::default()
             },
-            zone: TimeZone::get("America/New_York").expect("known"),
+            zone: TimeZone::get("America/New_York").expect("valid time zone"),
             from: TimeMs(0),
             to: TimeMs(0),
         };

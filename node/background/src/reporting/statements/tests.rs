@@ -162,7 +162,7 @@ fn listed(rows: &Kept, month: &BillingMonth, figure: StatementFigure, outcome: O
 }
 
 fn count(rows: &[CdrRow]) -> u64 {
-    u64::try_from(rows.len()).expect("few")
+    u64::try_from(rows.len()).expect("fits in u64")
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn every_figure_equals_the_records_behind_it() {
     let spent_ms = talk_ms + sums.wrap_ms;
     let later = strowger_analytics::statistics::parse_time("2026-11-20", &month.zone).expect("a day");
     let early = contacts.iter().filter(|row| row.ended_at < later);
-    let early = u64::try_from(early.count()).expect("few");
+    let early = u64::try_from(early.count()).expect("fits in u64");
     let wanted = [
         (PricedUnit::Call, 800_000, early),
         (PricedUnit::Call, 900_000, count(&contacts) - early),
@@ -227,8 +227,8 @@ const HOUSE: StatementAudience = StatementAudience { language: Language::En, see
 #[test]
 fn a_statement_says_what_has_changed_since_it_was_sent() {
     let mut made = november("2026-12-05 09:00");
-    let (made_at, mut before) = made.now.clone().expect("made");
-    *before.outcomes.get_mut("order").expect("some") -= 1;
+    let (made_at, mut before) = made.now.clone().expect("current totals");
+    *before.outcomes.get_mut("order").expect("an order outcome") -= 1;
     let row = |statement: &Statement| StatementRow {
         tenant: "t".into(),
         client: "acme".into(),
@@ -237,7 +237,7 @@ fn a_statement_says_what_has_changed_since_it_was_sent() {
         node: NodeId(1),
         statement: statement.clone(),
     };
-    let (same, other) = (row(&made.now.clone().expect("made").1), row(&before));
+    let (same, other) = (row(&made.now.clone().expect("current totals").1), row(&before));
     made.sent = Some(same);
     assert_eq!(made.view(HOUSE).changes, []);
     made.sent = Some(other);
@@ -247,7 +247,7 @@ fn a_statement_says_what_has_changed_since_it_was_sent() {
 
     // Without CDRs, the statement falls back to the sent totals, or else has none.
     (made.now, made.deleted_to) = (None, Some(made.month.from));
-    assert!(made.counted().is_err(), "nobody gets a bill of the rest");
+    assert!(made.counted().is_err(), "a partial month must not be billed");
     let shown = made.view(HOUSE);
     let is_there = |one: &api::StatementFigure| one.value.is_some() && one.calls.is_none();
     assert!(shown.outcomes.iter().all(is_there));
@@ -259,7 +259,7 @@ fn a_statement_says_what_has_changed_since_it_was_sent() {
 
 #[test]
 fn the_page_and_the_sheet_have_the_same_numbers() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temporary directory");
     let made = november("2026-11-30 12:00");
     for language in Language::ALL {
         for sees_costs in [true, false] {
@@ -269,8 +269,8 @@ fn the_page_and_the_sheet_have_the_same_numbers() {
             assert_eq!(shown.cost.is_some(), sees_costs);
             let path = folder.path().join("page");
             made.write(StatementFileFormat::Page, reader, &path).expect("written");
-            let page = std::fs::read_to_string(&path).expect("there");
-            let total = shown.total.expect("it has prices");
+            let page = std::fs::read_to_string(&path).expect("readable file");
+            let total = shown.total.expect("the statement has prices");
             for wanted in ["Acme &lt;Ltd&gt;", "2026-11-acme", "1 High Street", "A4", total.as_str()] {
                 assert!(page.contains(wanted), "{wanted}: {page}");
             }
@@ -280,7 +280,7 @@ fn the_page_and_the_sheet_have_the_same_numbers() {
                 assert!(page.contains(&cell), "{}: {page}", line.name);
             }
             made.write(StatementFileFormat::Sheet, reader, &path).expect("written");
-            let sheet = std::fs::read(&path).expect("there");
+            let sheet = std::fs::read(&path).expect("readable file");
             assert!(sheet.starts_with(b"PK"), "a workbook is a ZIP archive");
         }
     }

@@ -45,16 +45,16 @@ fn random_file(rng: &mut StdRng, rows: &[[String; 4]]) -> Vec<u8> {
     let header = pick(rng, &[FIELDS, ["ID", " Name ", "DATE", "Price"], ["Customer No.", "姓名", "Datum", "Preis"]]);
     let margin = vec![""; rng.random_range(0..2)];
     if rng.random() {
-        writer.write_record(["Sales; exported 2025-03-04, page 1"]).expect("memory");
+        writer.write_record(["Sales; exported 2025-03-04, page 1"]).expect("in-memory write");
     }
     for row in [header.map(str::to_owned)].iter().chain(rows) {
         let cells = order.map(|index| row[index].as_str());
-        writer.write_record([&margin, &cells[..], &margin].concat()).expect("memory");
+        writer.write_record([&margin, &cells[..], &margin].concat()).expect("in-memory write");
         if rng.random_ratio(1, 5) {
-            writer.write_record([""; 4]).expect("memory");
+            writer.write_record([""; 4]).expect("in-memory write");
         }
     }
-    let text = String::from_utf8(writer.into_inner().expect("memory")).expect("UTF-8");
+    let text = String::from_utf8(writer.into_inner().expect("in-memory write")).expect("UTF-8");
     let text = format!("{}{text}", pick(rng, &["", "\u{feff}"]));
     match rng.random_range(0..4) {
         0 => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),

@@ -21,7 +21,7 @@ fn ambiguous_column_names_line_and_flag() {
         assert!(error.line == Some(2) && error.next.contains(flag), "{error}");
     }
     let chosen = Options { date_order: Some(DateOrder::DayFirst), ..options("49") };
-    let found = rows(&open("date\n03/04/2025\n03/22/2025", &chosen).expect("settled"));
+    let found = rows(&open("date\n03/04/2025\n03/22/2025", &chosen).expect("unambiguous"));
     assert_eq!(found[0], "2: 2025-04-03");
     assert!(found[1].ends_with("does not fit --date-order dmy"));
 }
@@ -81,7 +81,7 @@ fn an_option_or_unambiguous_date_overrides_the_country() {
         assert_eq!(read(text)[0], expected, "{text}");
     }
     let chosen = Options { date_order: Some(DateOrder::MonthFirst), ..options("49") };
-    let table = open("date;price\n3/4/2025;12,50", &chosen).expect("settled");
+    let table = open("date;price\n3/4/2025;12,50", &chosen).expect("unambiguous");
     assert_eq!(rows(&table), ["2: 2025-03-04|12.50"]);
     assert!(table.notes.is_empty());
 }

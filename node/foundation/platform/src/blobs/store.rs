@@ -188,20 +188,20 @@ mod tests {
 
     #[tokio::test]
     async fn stored_blob_is_read_back_and_damage_is_noticed() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let store = BlobStore::new(folder.path().join("blobs"));
         let id = store.put(b"hello there").await.expect("stored");
-        assert_eq!(store.put(b"hello there").await.expect("again"), id);
+        assert_eq!(store.put(b"hello there").await.expect("idempotent put"), id);
         assert_eq!(store.get(id).await.as_deref(), Some(b"hello there".as_slice()));
         assert_eq!(store.read_range(id, 6, 3).await.as_deref(), Some(b"the".as_slice()));
         assert_eq!(store.read_range(id, 99, 3).await.as_deref(), Some(b"".as_slice()));
         assert!(store.get(BlobId([7; 32])).await.is_none());
         let draft = store.path(id).with_file_name("draft.1.7");
-        std::fs::write(&draft, b"hel").expect("a draft");
+        std::fs::write(&draft, b"hel").expect("partial file written");
         store.remove_partial_files();
         assert!(!draft.exists() && store.path(id).exists());
-        std::fs::write(store.path(id), b"hello xhere").expect("damage");
+        std::fs::write(store.path(id), b"hello xhere").expect("corrupted");
         assert!(store.get(id).await.is_none());
-        assert!(!store.path(id).exists(), "the damaged copy is gone");
+        assert!(!store.path(id).exists(), "the corrupt copy is deleted");
     }
 }

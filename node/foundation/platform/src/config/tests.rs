@@ -44,7 +44,7 @@ fn the_documented_file_is_read_with_paths_relative_to_it() {
 fn documented_node_file_has_the_default_values() {
     let page = include_str!("../../../../../docs/reference/node-file.md");
     let (_, rest) = page.split_once("```toml\n[node]").expect("an example");
-    let (example, _) = rest.split_once("```").expect("its end");
+    let (example, _) = rest.split_once("```").expect("closing code fence");
     let documented = parse(&format!("[node]{example}"), &[]).expect("valid");
     let short = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
     assert_eq!(documented, parse(short, &[]).expect("valid"));
@@ -70,7 +70,7 @@ fn name_servers_have_the_usual_port() {
 
 #[test]
 fn mail_needs_a_server_a_sender_and_a_readable_password() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     std::fs::write(folder.path().join("mail.secret"), "geheim\n").expect("written");
     let read = |lines: &str| {
         let text = format!("{FULL}[mail]\n{lines}");
@@ -79,7 +79,7 @@ fn mail_needs_a_server_a_sender_and_a_readable_password() {
     let both = "server = \"smtps://mail.example\"\nfrom = \"exchange@example.com\"\n";
     let login = "user = \"anna\"\npassword_file = \"mail.secret\"\n";
     let whole = read(&format!("{both}{login}")).expect("valid");
-    let mail = whole.mail.expect("written");
+    let mail = whole.mail.expect("mail is configured");
     assert!(!format!("{mail:?}").contains("geheim"));
     assert_eq!(mail.login, Some(("anna".to_owned(), "geheim".to_owned())));
     for lines in [
@@ -146,8 +146,8 @@ fn mistakes_are_named_with_their_place() {
         let fault = result.expect_err(code);
         let text = fault.to_string();
         assert_eq!(fault.code, code, "{text}");
-        assert!(text.contains(place), "{text} names {place}");
-        assert!(text.contains(words), "{text} says {words}");
+        assert!(text.contains(place), "{text} should contain {place}");
+        assert!(text.contains(words), "{text} should contain {words}");
     }
 }
 

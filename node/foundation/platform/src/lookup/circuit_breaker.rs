@@ -339,7 +339,7 @@ mod tests {
             assert!(!guarded.try_trip());
             assert!(guarded.query_cached("hangs", soon()).await.is_err());
         }
-        assert!(guarded.try_trip() && !guarded.try_trip(), "told once");
+        assert!(guarded.try_trip() && !guarded.try_trip(), "trips only once");
         let before = Instant::now();
         assert!(guarded.query_cached("471100", soon()).await.is_err());
         assert_eq!(before.elapsed(), Duration::ZERO);
@@ -372,7 +372,7 @@ mod tests {
         });
         let callers: Vec<_> = callers.collect();
         tokio::time::sleep(Duration::from_millis(400)).await;
-        assert_eq!(asked.load(Ordering::Relaxed), 2, "of ten callers");
+        assert_eq!(asked.load(Ordering::Relaxed), 2, "only two of ten callers reach the source");
         for caller in callers {
             assert!(caller.await.expect("no panic").is_err());
         }

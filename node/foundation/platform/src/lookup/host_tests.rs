@@ -108,7 +108,7 @@ async fn http_hosts_are_understood_and_never_waited_for_too_long() {
         assert!(told.contains(words), "{key}: {told}");
     }
     let asked = connections.load(Ordering::Relaxed) - before;
-    assert_eq!(asked, 6, "once each, and not where one leads");
+    assert_eq!(asked, 6, "one request per key, and no redirect is followed");
     let stranger = HttpLookup::new(&url, &spec(), None, &[]);
     let told = ask(&stranger, "471100", AMPLE).await;
     assert!(told.is_err_and(|why| why.contains("authentication failed")));
@@ -168,7 +168,7 @@ async fn keys_that_a_healthy_host_refuses_harm_no_other_caller() {
         assert!(guarded.query_cached(key, until()).await.is_err(), "{key}");
     }
     assert_eq!(connections.load(Ordering::Relaxed) - before, 1);
-    assert!(!guarded.try_trip(), "it is not down");
+    assert!(!guarded.try_trip(), "a short backoff does not trip the breaker");
 }
 
 #[tokio::test]
@@ -185,7 +185,7 @@ async fn operators_learn_that_a_host_tells_nothing_for_long() {
         assert!(!closed.try_trip());
         assert!(closed.query_cached("later", until()).await.is_err());
     }
-    assert!(closed.try_trip(), "it wants to be left alone for an hour");
+    assert!(closed.try_trip(), "a one-hour backoff trips the breaker");
     let moved = guarded();
     for _ in 0..limits::LOOK_UP_REFUSED {
         assert!(!moved.is_rejecting_all());
@@ -193,7 +193,7 @@ async fn operators_learn_that_a_host_tells_nothing_for_long() {
     }
     assert!(moved.is_rejecting_all() && !moved.take_recovered());
     assert_eq!(moved.query_cached("471100", until()).await, found("471100"));
-    assert!(moved.take_recovered() && !moved.take_recovered(), "told once");
+    assert!(moved.take_recovered() && !moved.take_recovered(), "recovery is reported once");
 }
 
 /// Serves the line protocol; the key selects the behaviour.
@@ -232,7 +232,7 @@ async fn program(mut stream: TcpStream) -> Option<()> {
 
 fn line_to(address: &str, secret: &str) -> LineLookup {
     let line = LineLookup::new(address, &"orders".into(), &spec(), secret, &[]);
-    line.expect("without TLS nothing can be wrong")
+    line.expect("infallible without TLS")
 }
 
 #[tokio::test]
@@ -325,11 +325,11 @@ async fn callers_go_where_the_flow_says_whatever_a_host_does() {
             (&refuses, "471100", AMPLE, "queue:main"),
         ] {
             let answer = for_flow(ask(&**source, key, wait).await);
-            let script = find_script(&site, "known").expect("the site has it");
+            let script = find_script(&site, "known").expect("the script exists");
             let walker = SimulatedCaller { number: Some(key.to_owned()), ..SimulatedCaller::default() };
             let walked = simulate(&site, script, walker, (&|_| true, &|_| answer.clone()));
             assert_eq!(walked.ends, wanted, "{kind} {key}");
-            println!("{kind}, {key}: {answer:?}, and the caller comes to {wanted}");
+            println!("{kind}, {key}: {answer:?}, routed to {wanted}");
         }
     }
 }
@@ -359,7 +359,7 @@ impl Drop for Program {
 async fn answers(line: &LineLookup, key: &str, state: &str) {
     let begun = Instant::now();
     while ask(line, key, AMPLE).await != found(state) {
-        assert!(begun.elapsed() < 4 * AMPLE, "it does not answer");
+        assert!(begun.elapsed() < 4 * AMPLE, "the server did not respond");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -375,7 +375,7 @@ async fn sql(folder: &std::path::Path) -> (Program, String) {
     for (name, text) in
         [("sql.ini", config.as_str()), ("sql.secret", "geheim\n"), ("people.csv", "number,state\n1,away\n")]
     {
-        std::fs::write(folder.join(name), text).expect("a temporary folder is writable");
+        std::fs::write(folder.join(name), text).expect("writable temp dir");
     }
     let make = "import sqlite3; made = sqlite3.connect('shop.db'); made.executescript(\
         \"CREATE TABLE orders (id INTEGER, state TEXT); INSERT INTO orders VALUES (471100, 'sent')\")";
@@ -388,7 +388,7 @@ async fn sql(folder: &std::path::Path) -> (Program, String) {
 
 #[tokio::test]
 async fn the_program_for_databases_answers_on_the_line() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let (_program, address) = sql(folder.path()).await;
     let people = LineLookup::new(&address, &"people".into(), &spec(), SECRET, &[]).expect("no TLS");
     answers(&people, "1", "away").await;
@@ -396,7 +396,7 @@ async fn the_program_for_databases_answers_on_the_line() {
     let orders = line_to(&address, SECRET);
     assert_eq!(ask(&orders, "471100", AMPLE).await, found("sent"));
     let injected = ask(&orders, "1 OR 1=1", AMPLE).await;
-    assert_eq!(injected, Ok(LookupResult::Unknown), "the key is no part of the query");
+    assert_eq!(injected, Ok(LookupResult::Unknown), "the key is a bound parameter");
     let other = LineLookup::new(&address, &"other".into(), &spec(), SECRET, &[]).expect("no TLS");
     assert!(ask(&other, "1", AMPLE).await.is_err());
     let told = ask(&line_to(&address, "guessed"), "1", AMPLE).await;
@@ -405,10 +405,10 @@ async fn the_program_for_databases_answers_on_the_line() {
 
 #[tokio::test]
 async fn the_sample_for_an_old_host_answers_on_the_line() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let orders = "471100  sent      12.50\n471101  packed    8.00\n";
     for (name, text) in [("orders.txt", orders), ("secret", "geheim\n")] {
-        std::fs::write(folder.path().join(name), text).expect("a temporary folder is writable");
+        std::fs::write(folder.path().join(name), text).expect("writable temp dir");
     }
     let address = closed().await;
     let words = [address.as_str(), "secret", "orders.txt"];

@@ -189,7 +189,7 @@ mon = "9-17"
 name = "night"
 "#;
     let read = read_collecting_errors("site.toml", text, &BTreeMap::new(), &BTreeMap::new());
-    let mistakes = read.expect_err("mistakes").into_sorted();
+    let mistakes = read.expect_err("invalid site").into_sorted();
     let told: Vec<String> = mistakes.iter().map(ToString::to_string).collect();
     let told = told.join("\n");
     let lines = mistakes.iter().filter_map(|fault| {

@@ -73,7 +73,7 @@ fn numbers_abroad_and_at_a_premium_are_closed_until_opened() {
     ] {
         assert_eq!(may(&usual, "1001", number), is_usual, "{number}");
         assert_eq!(may(&opened, "1001", number), is_opened, "{number}");
-        assert!(may(&usual, "1002", number), "a fixed device: {number}");
+        assert!(may(&usual, "1002", number), "static device: {number}");
     }
 }
 
@@ -126,7 +126,7 @@ fn whole_numbers_that_begin_like_services_are_open() {
         assert!(may(&own, "1001", number), "{number} in {country}");
     }
     let own = site("country = \"DE\"\ncountries = [\"all\"]", "", "").expect("valid");
-    assert!(!may(&own, "1001", "118801234567"), "with further digits");
+    assert!(!may(&own, "1001", "118801234567"), "short code with trailing digits");
     assert!(may(&own, "1001", "+12125550100"));
 }
 
@@ -158,8 +158,8 @@ fn site_without_country_closes_all_country_codes() {
     ] {
         assert_eq!(may(&plain, "1001", number), is_usual, "{number}");
         assert_eq!(may(&of_all, "1001", number), is_listed, "{number}");
-        assert_eq!(may(&own, "1001", number), is_listed, "own: {number}");
-        assert!(may(&plain, "1002", number), "a fixed device: {number}");
+        assert_eq!(may(&own, "1001", number), is_listed, "per extension: {number}");
+        assert!(may(&plain, "1002", number), "static device: {number}");
     }
     assert_eq!(barring_reason(&plain, "0044207"), "it may be international, since [tenant] has no country");
 }
@@ -238,7 +238,7 @@ fn every_country_opens_all_but_premium_numbers() {
         let own = site(&tenant, "", "").expect("valid");
         assert_eq!(may(&own, "1001", number), is_open, "{keys} {number}");
         let own = site("country = \"US\"", keys, "").expect("valid");
-        assert_eq!(may(&own, "1001", number), is_open, "own {keys} {number}");
+        assert_eq!(may(&own, "1001", number), is_open, "per extension: {keys} {number}");
     }
 }
 

@@ -281,7 +281,7 @@ mod tests {
 
     fn lamps(phone: &PhoneSpec, model: &str) -> Vec<(usize, String)> {
         let model = built_in(model).expect(model);
-        let settings = Settings::for_phone(&site(), phone, model, Ports::default(), None).expect("it has a line");
+        let settings = Settings::for_phone(&site(), phone, model, Ports::default(), None).expect("at least one line");
         let lamps = settings.lamps.into_iter();
         lamps.map(|lamp| (lamp.key, lamp.number)).collect()
     }
@@ -304,7 +304,7 @@ mod tests {
     fn lines_are_the_extensions_that_are_there() {
         let model = built_in("yealink-t4x").expect("built in");
         let of = |extensions| Settings::for_phone(&site(), &phone(extensions), model, Ports::default(), None);
-        let settings = of(&["gone", "1002", "1001"]).expect("it has lines");
+        let settings = of(&["gone", "1002", "1001"]).expect("at least one line");
         let lines = settings.lines.iter();
         let lines: Vec<_> = lines.map(|line| (line.number, &*line.extension)).collect();
         assert_eq!(lines, [(1, "1002"), (2, "1001")]);
@@ -316,12 +316,12 @@ mod tests {
     fn a_phone_is_as_careful_as_its_most_careful_extension() {
         let mut site = site();
         site.service_addresses.push(IpAddr::from([0xfd00; 8]));
-        let secured = site.extensions.get_mut(&Extension::from("1002")).expect("there");
+        let secured = site.extensions.get_mut(&Extension::from("1002")).expect("extension 1002");
         secured.secure = EncryptionPolicy::Wanted;
         let model = built_in("yealink-t4x").expect("built in");
         let of = |extensions| {
             let phone = phone(extensions);
-            Settings::for_phone(&site, &phone, model, Ports::default(), None).expect("it has lines")
+            Settings::for_phone(&site, &phone, model, Ports::default(), None).expect("at least one line")
         };
         assert_eq!(of(&["1001"]).secure, "off");
         let both = of(&["1001", "1002"]);

@@ -102,7 +102,7 @@ mod tests {
                 std::fs::write(&path, &text).expect("the repository is writable");
             }
             let golden = std::fs::read_to_string(&path).expect(&path);
-            assert!(text == golden, "{path} differs: look, and record with STROWGER_RECORD=1");
+            assert!(text == golden, "{path} differs: review the change, and re-record with STROWGER_RECORD=1");
         }
     }
 

@@ -178,7 +178,7 @@ mod tests {
             let zone = Zone::from_name(name);
             let found = zone.summer.map(|one| (one.extra_s, one.begins, one.ends));
             assert_eq!((zone.offset.as_str(), found), (offset, summer), "{name}");
-            assert!(zone.rule.len() <= 64, "{name}: phones take no longer ones");
+            assert!(zone.rule.len() <= 64, "{name}: the rule is too long for phones");
         }
     }
 

@@ -99,7 +99,7 @@ pub(crate) fn directory_warning(site: &Site) -> Option<String> {
     super::steps(site).find(|(_, step)| matches!(step, FlowStep::Directory(_)))?;
     let listed = site.extensions.iter().filter_map(|(number, spec)| Some((number.as_str(), spec.searchable_name()?)));
     if listed.clone().next().is_none() {
-        return Some("dial-by-name finds nobody: set `name` on the extensions".to_owned());
+        return Some("the dial-by-name directory is empty: set `name` on the extensions".to_owned());
     }
     let missing = range::collapse(listed.filter(|(_, name)| spelling(name).is_empty()).map(|(number, _)| number));
     let missing = missing.join(", ");

@@ -157,6 +157,6 @@ mod tests {
             |second, last| answers(&ask, &[when("1", IvrTarget::Back), when("2", second), FlowStep::Go(last)]);
         assert_eq!(offered(IvrTarget::Repeat, IvrTarget::HangUp), [(1, 2)]);
         assert!(offered(IvrTarget::Back, IvrTarget::HangUp).is_empty(), "only low scores branch");
-        assert!(offered(IvrTarget::Repeat, IvrTarget::Back).is_empty(), "other answers lead on");
+        assert!(offered(IvrTarget::Repeat, IvrTarget::Back).is_empty(), "other answers continue the flow");
     }
 }

@@ -164,7 +164,7 @@ fn a_step_that_records_names_the_value_and_for_whom() {
     let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", written, 1);
     let site = site(&format!("{MENU_MAIN}{flow}")).expect("valid").site;
     let FlowStep::Record(step) = &site.flows[&FlowName::from("order")].steps[0] else {
-        panic!("it records nothing");
+        panic!("not a record step");
     };
     assert_eq!(
         (step.into.as_str(), &step.owner, step.longest_ms),
@@ -209,7 +209,7 @@ fn texts_are_spoken_in_parts_between_their_values() {
     let lines = difference(Some(&plain), &read.site).lines.join("\n");
     assert!(lines.contains("say \"Hello!\""), "{lines}");
     let again = saying("Hello!", "").expect("valid").site;
-    assert_eq!(plain, again, "the same text has the same sound");
+    assert_eq!(plain, again, "the same text yields the same audio");
     let other = saying("Hello!", "voice = \"en-gb\"").expect("valid").site;
     assert_ne!(plain.flows, other.flows);
 }
@@ -243,10 +243,10 @@ fn a_text_can_stand_where_a_sound_file_can() {
         read("site.toml", &format!("{MENU_MAIN}{FLOW_ORDER}{rest}"), &sounds)
     };
     let read = site(number).expect("valid");
-    let greeting = read.site.numbers["4000"].greeting.expect("written");
+    let greeting = read.site.numbers["4000"].greeting.expect("greeting");
     assert!(read.blobs.contains_key(&greeting));
     let refused = site(&number.replace("Welcome", "{order}")).map(|_| ());
-    let told = refused.expect_err("nobody has typed it").to_string();
+    let told = refused.expect_err("no variables outside the IVR").to_string();
     assert!(told.contains("only allowed in IVR menu and flow prompts"), "{told}");
 }
 

@@ -163,7 +163,7 @@ mod tests {
     fn a_reason_is_one_bounded_line() {
         let parse = |value: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert(strowger_api::REASON_HEADER, value.parse().expect("a value"));
+            headers.insert(strowger_api::REASON_HEADER, value.parse().expect("valid header value"));
             audit_reason(&headers).ok()
         };
         assert_eq!(parse("%E7%8E%8B left"), Some(Some("王 left".to_owned())));
@@ -176,7 +176,7 @@ mod tests {
     fn token_comes_from_a_header_or_an_offered_protocol() {
         let found = |name: header::HeaderName, value: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert(name, value.parse().expect("a value"));
+            headers.insert(name, value.parse().expect("valid header value"));
             token(&headers).map(str::to_owned)
         };
         let secret = Some("token_1.abc".to_owned());
@@ -191,7 +191,7 @@ mod tests {
     fn metrics_are_open_only_to_requests_that_name_an_address() {
         let named = |host: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert(header::HOST, host.parse().expect("a value"));
+            headers.insert(header::HOST, host.parse().expect("valid header value"));
             is_named_by_address(&headers)
         };
         for own in ["127.0.0.1:8080", "127.0.0.2", "[::1]:8080", "LocalHost:8080"] {

@@ -473,7 +473,7 @@ mod tests {
         async fn client_at(&self, host: u8) -> TcpStream {
             let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
             let own = SocketAddr::from(([127, 0, 0, host], 0));
-            socket.bind(own).expect("an address of its own");
+            socket.bind(own).expect("bound to the source address");
             socket.connect(self.address).await.expect("accepted")
         }
     }
@@ -523,7 +523,7 @@ mod tests {
         let answered = Instant::now();
         let whole = answer + &rest(&mut client).await;
         assert!(whole.ends_with(&own), "{whole}");
-        assert!(answered.elapsed() > SHORT * 2, "by the bound of the first");
+        assert!(answered.elapsed() > SHORT * 2, "closed by the first-request timeout");
     }
 
     #[tokio::test]
@@ -548,7 +548,7 @@ mod tests {
         let read = timeout(PATIENCE, reading).await.expect("answered");
         read.expect("read");
         assert_eq!(&switched, b"HTTP/1.1 101");
-        assert_eq!(rest(&mut open.client().await).await, "", "no place is free");
+        assert_eq!(rest(&mut open.client().await).await, "", "no slot is free");
         sleep(LATE).await;
         go.notify_one();
         let heard = rest(&mut reader).await;
@@ -600,10 +600,10 @@ mod tests {
         for host in [3, 3, 4, 5, 6] {
             strangers.push(open.client_at(host).await);
         }
-        assert_eq!(rest(&mut strangers[0]).await, "", "3 had two of the places");
+        assert_eq!(rest(&mut strangers[0]).await, "", "127.0.0.3 held two slots");
         let mut another = open.client_at(7).await;
         assert!(ask(&mut another).await.starts_with(ANSWERED));
-        assert!(ask(&mut operator).await.starts_with(ANSWERED), "proven");
+        assert!(ask(&mut operator).await.starts_with(ANSWERED), "the authenticated connection survives");
     }
 
     #[tokio::test]
@@ -621,7 +621,7 @@ mod tests {
             assert!(ask(&mut client).await.starts_with(ANSWERED), "{host}");
             held.push(client);
         }
-        assert_eq!(rest(&mut held[0]).await, "", "the oldest made room");
+        assert_eq!(rest(&mut held[0]).await, "", "the oldest was evicted");
         assert!(ask(&mut held[5]).await.starts_with(ANSWERED));
     }
 
@@ -648,17 +648,17 @@ mod tests {
         assert!(ask(&mut idle).await.starts_with(ANSWERED));
         let slowly = b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n";
         busy.write_all(slowly).await.expect("sent");
-        timeout(PATIENCE, begun.notified()).await.expect("begun");
+        timeout(PATIENCE, begun.notified()).await.expect("the handler started");
         open.stop.cancel();
         rest(&mut silent).await;
         rest(&mut idle).await;
-        assert!(!open.serving.is_finished(), "a request is not answered yet");
+        assert!(!open.serving.is_finished(), "a request is still in flight");
         go.notify_one();
         let answer = rest(&mut busy).await;
         assert!(answer.starts_with(ANSWERED), "{answer}");
         assert!(answer.ends_with("done"), "{answer}");
         let ended = timeout(PATIENCE, open.serving).await.expect("ended");
-        ended.expect("in good order");
+        ended.expect("clean shutdown");
     }
 
     #[tokio::test]

@@ -165,7 +165,7 @@ mod tests {
                 sent += 1;
             }
         }
-        assert!(sent > 10, "{sent} commands are found");
+        assert!(sent > 10, "only {sent} commands found");
         assert!(wrong.is_empty(), "unknown, or not for agents: {wrong:?}");
     }
 

@@ -281,7 +281,7 @@ mod tests {
 
     fn text(name: &str) -> &'static str {
         let file = FILES.iter().find(|file| file.name == name);
-        file.expect("there is such a file").text
+        file.expect("the file exists").text
     }
 
     #[test]

@@ -144,8 +144,8 @@ mod tests {
     fn silence_disconnects_but_a_reload_or_failover_does_not() {
         assert_eq!(changes_at(&[], 999), [33], "a new leader waits");
         assert_eq!(changes_at(&[30, 44], 999), [59], "a reload");
-        assert_eq!(changes_at(&[30, 65], 999), [45, 65, 80], "a return");
+        assert_eq!(changes_at(&[30, 65], 999), [45, 65, 80], "a reconnect");
         assert_eq!(changes_at(&[30, 65], 38), [80], "a failover");
-        assert_eq!(changes_at(&[30], 50), [45], "a failover revives nobody");
+        assert_eq!(changes_at(&[30], 50), [45], "a failover does not revive a disconnected visitor");
     }
 }

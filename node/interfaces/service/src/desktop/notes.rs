@@ -157,10 +157,10 @@ mod tests {
         let second = slot.next();
         slot.later_than(first).await;
         drop(slot.wait_turn().await);
-        assert!(began.elapsed() >= limits::NOTE_EVERY, "it had to wait");
+        assert!(began.elapsed() >= limits::NOTE_EVERY, "the commit was debounced");
         assert!(!slot.is_fresh());
         let waits = tokio::time::timeout(limits::NOTE_EVERY, slot.later_than(second));
-        assert!(waits.await.is_err(), "nothing came after the second");
+        assert!(waits.await.is_err(), "the second version is the latest");
     }
 
     #[test]

@@ -339,7 +339,7 @@ mod tests {
         assert!(newcomers.findings(TimeMs(2_000)).is_empty());
         let found = newcomers.findings(late);
         let about: Vec<&str> = found.iter().map(|one| one.about.as_str()).collect();
-        assert_eq!(about, ["node_2"], "node_3 has time left");
+        assert_eq!(about, ["node_2"], "node_3 is within its grace period");
         newcomers.note(&[3], late);
         assert!(newcomers.findings(late).is_empty(), "node_2 has started");
     }

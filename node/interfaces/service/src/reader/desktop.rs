@@ -37,7 +37,7 @@ impl Reader {
                 None,
                 AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) | AccessScope::Extension(_),
             ) => {
-                let next = "write /v1/desk?agent=ID";
+                let next = "use /v1/desk?agent=ID";
                 return Err(ApiError::bad_request("no agent specified", next));
             }
         };

@@ -58,7 +58,7 @@ impl Reader {
     pub fn permit_review(&self, request: &ReviewRequest) -> Result<(), ApiError> {
         let work = self.state().reviewed_work(self.rows(), request);
         let work = work.map_err(|refusal| ApiError::from_rejection(&refusal))?;
-        let why = "may not review work in another queue: name the agent of your own";
+        let why = "may not review work in another queue: specify an agent in your scope";
         self.scope.sees_work(&work).then_some(()).ok_or_else(|| self.forbid(why))
     }
 

@@ -81,7 +81,7 @@ mod tests {
     /// The path segment that a request passes to `verify`.
     fn text(link: &PlaybackLink, vault: &Vault) -> String {
         let path = link.path(vault);
-        let text = path.strip_prefix("/listen/").expect("its address");
+        let text = path.strip_prefix("/listen/").expect("the /listen/ prefix");
         text.to_owned()
     }
 
@@ -110,10 +110,10 @@ mod tests {
             PlaybackLink { author: Author::Admin { renewals: 0 }, ..link },
         ];
         let own = text(&link, &vault);
-        let (_, sealed) = own.rsplit_once('.').expect("its last part");
+        let (_, sealed) = own.rsplit_once('.').expect("a signature");
         for other in others {
             let other = text(&other, &vault);
-            let (words, _) = other.rsplit_once('.').expect("its last part");
+            let (words, _) = other.rsplit_once('.').expect("a signature");
             let forged = format!("{words}.{sealed}");
             assert_eq!(PlaybackLink::verify(&vault, &forged, now), None, "{forged}");
         }

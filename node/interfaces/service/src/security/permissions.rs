@@ -131,8 +131,8 @@ mod tests {
     #[test]
     fn the_page_shows_the_table() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/permissions.md");
-        let page = std::fs::read_to_string(path).expect("the page");
-        let (before, shown) = page.split_once("| Operation |").expect("it has the table");
+        let page = std::fs::read_to_string(path).expect("readable permissions page");
+        let (before, shown) = page.split_once("| Operation |").expect("the page contains the table");
         let end = shown.find("\n\n").map_or(shown.len(), |end| end + 1);
         if std::env::var_os("STROWGER_RECORD").is_some() {
             let page = format!("{before}{}{}", table(), &shown[end..]);
@@ -141,8 +141,8 @@ mod tests {
         let shown = format!("| Operation |{}", &shown[..end]);
         assert!(
             shown == table(),
-            "docs/reference/permissions.md is out of date: \
-             STROWGER_RECORD=1 cargo test -p strowger-service the_page_shows"
+            "docs/reference/permissions.md is out of date: STROWGER_RECORD=1 cargo test -p \
+             strowger-service permissions_page"
         );
     }
 

@@ -121,7 +121,7 @@ mod tests {
     fn key(recording: RecordingId) -> AudioKey {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let sealed = vault.new_audio_key(recording);
-        vault.open_audio_key(recording, &sealed).expect("its own")
+        vault.open_audio_key(recording, &sealed).expect("key from the same vault")
     }
 
     #[test]
@@ -132,7 +132,7 @@ mod tests {
         assert_eq!(bytes.len(), HEAD + 4 + AudioKey::MORE);
         let place = ChunkHeader { epoch: 3, at: 12_800, samples: 2 };
         assert_eq!(ChunkHeader::parse(own, &bytes), Some(place));
-        assert!(!bytes.windows(4).any(|part| part == [1, 2, 3, 4]), "sealed");
+        assert!(!bytes.windows(4).any(|part| part == [1, 2, 3, 4]), "audio is encrypted");
         // In a file, a short chunk is followed by padding.
         let passage = bytes.clone();
         bytes.extend([0; 9]);

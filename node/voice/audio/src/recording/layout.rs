@@ -387,7 +387,7 @@ mod tests {
         assert_eq!(begins, [0, 16, 32, 62, 78]);
         let copies: Vec<usize> = layout.parts.iter().map(|part| part.copies.len()).collect();
         assert_eq!(copies, [2, 2, 1, 1, 1]);
-        assert_eq!(layout.holders(), BTreeSet::new(), "each lacks something");
+        assert_eq!(layout.holders(), BTreeSet::new(), "no node has every chunk");
         let gap = Gap { begins: 48 * 800, samples: 14 * 800, why: GapReason::Takeover };
         assert_eq!((layout.gaps, layout.samples), (vec![gap], 94 * 800));
     }
@@ -432,7 +432,7 @@ mod tests {
             (at, fetched) = (stretch.end, fetched + parts);
         }
         let wanted = layout.parts_of(&(begun..layout.samples)).count();
-        assert_eq!((at, fetched), (layout.samples, wanted), "each one once");
+        assert_eq!((at, fetched), (layout.samples, wanted), "each chunk is fetched once");
         assert_eq!(layout.playback_range(at), at..at);
     }
 
@@ -441,9 +441,9 @@ mod tests {
         let id = RecordingId(7);
         let vault = Vault::new(|_| [7; 32]);
         let key = vault.open_audio_key(id, &vault.new_audio_key(id));
-        let sound = chunk::seal(&key.expect("its own"), id, 1, 0, &[1, 2, 3, 4]);
+        let sound = chunk::seal(&key.expect("key from the same vault"), id, 1, 0, &[1, 2, 3, 4]);
         let mut damaged = sound.clone();
-        *damaged.last_mut().expect("it has sound") ^= 1;
+        *damaged.last_mut().expect("non-empty chunk") ^= 1;
         let mut fetched = FetchedChunk::default();
         for (node, answer, is_whole) in [
             (1, None, false),
@@ -454,7 +454,7 @@ mod tests {
             assert_eq!(fetched.take_in(id, node, answer), is_whole, "node {node}");
         }
         assert_eq!((fetched.passage, fetched.is_awaited), (Some(sound), true));
-        assert_eq!(fetched.damaged, [2, 3], "they are told, and repair it");
+        assert_eq!(fetched.damaged, [2, 3], "these nodes must be asked to repair their replicas");
     }
 
     #[test]

@@ -184,7 +184,7 @@ mod tests {
     fn at_rest(now: Instant) -> ReplicationSchedule {
         let mut agenda = ReplicationSchedule::new(now);
         agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)), "it has started");
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)), "startup triggers a sweep");
         agenda.advance_sweep(Some(vec![1]), seconds(1), now);
         assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(Some(vec![1]))));
         agenda.advance_sweep(None, seconds(1), now);
@@ -216,7 +216,7 @@ mod tests {
         let now = Instant::now();
         let mut agenda = at_rest(now);
         agenda.update(&BTreeSet::new(), nodes(false), now);
-        assert_eq!(agenda.next_scan(now), None, "a node is only off");
+        assert_eq!(agenda.next_scan(now), None, "a node that is merely down triggers no sweep");
         let left = ReplicaTargets::from([(NodeId(1), true)]);
         agenda.update(&BTreeSet::new(), left.clone(), now);
         assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
@@ -236,7 +236,7 @@ mod tests {
         let later = now + limits::RECORDINGS_LOOKED;
         assert_eq!(agenda.next_scan(later), Some(ReplicaScan::After(None)));
         agenda.advance_sweep(Some(vec![1]), seconds(1), later);
-        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::At(vec![ID])), "its turn");
+        assert_eq!(agenda.next_scan(later), Some(ReplicaScan::At(vec![ID])), "the recording is checked next");
     }
 
     #[test]
@@ -245,7 +245,7 @@ mod tests {
         let mut agenda = at_rest(now);
         let woken = BTreeSet::from([Wake::Recording(ID)]);
         agenda.update(&woken, nodes(false), now);
-        assert_eq!(agenda.next_scan(now), None, "its call has just ended");
+        assert_eq!(agenda.next_scan(now), None, "the call has just ended");
         now += SETTLED;
         let open = BTreeMap::from([(ID, ReplicaStatus::Open { is_single: true })]);
         for _ in 0..20 {
@@ -256,7 +256,7 @@ mod tests {
         }
         agenda.record_results(&open, now);
         agenda.update(&BTreeSet::new(), nodes(true), now);
-        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])), "there is room");
+        assert_eq!(agenda.next_scan(now), Some(ReplicaScan::At(vec![ID])), "a node accepts replicas again");
         agenda.record_results(&BTreeMap::from([(ID, ReplicaStatus::Done)]), now);
         now += limits::RECORDING_LACKED;
         assert_eq!((agenda.next_scan(now), agenda.under_replicated()), (None, 0));

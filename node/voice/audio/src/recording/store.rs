@@ -190,12 +190,12 @@ mod tests {
     fn key(id: RecordingId) -> AudioKey {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let sealed = vault.new_audio_key(id);
-        vault.open_audio_key(id, &sealed).expect("its own")
+        vault.open_audio_key(id, &sealed).expect("key from the same vault")
     }
 
     #[test]
     fn a_damaged_passage_is_found_and_replaced() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let store = Store::new(folder.path());
         let id = RecordingId(9);
         let key = key(id);
@@ -208,16 +208,16 @@ mod tests {
         damaged[chunk::HEAD + 99] ^= 1;
         store.replace(id, 1, &damaged).expect("written");
         assert_eq!(store.damaged_chunks(id), BTreeSet::from([1]));
-        assert_eq!(store.chunks(id).len(), 3, "its header is sound");
+        assert_eq!(store.chunks(id).len(), 3, "the header is intact");
         store.replace(id, 1, &passages[1]).expect("written");
-        store.sync(id).expect("a disk");
+        store.sync(id).expect("synced");
         assert_eq!(store.damaged_chunks(id), BTreeSet::new());
         assert_eq!((store.chunks(id).len(), store.file_size(RecordingId(5))), (3, None));
     }
 
     #[test]
     fn a_passage_cut_off_spoils_no_other() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let store = Store::new(folder.path());
         let (id, other) = (RecordingId(1 << 40), RecordingId(5));
         let key = key(id);
@@ -231,7 +231,7 @@ mod tests {
         let last = chunk::seal(&key, id, 2, 900, &sound);
         store.add(id, &last).expect("written");
         let read = |number| {
-            let passage = store.read_chunk(id, number).expect("it is here");
+            let passage = store.read_chunk(id, number).expect("chunk exists");
             chunk::open(&key, id, &passage).map(|sound| sound.len())
         };
         assert_eq!([0, 1, 2, 3].map(read), [Some(600), Some(600), None, Some(600)]);

@@ -125,7 +125,7 @@ mod tests {
     }
 
     fn scaled(samples: &[f64], rms: f64) -> Vec<f64> {
-        let count = f64::from(u32::try_from(samples.len()).expect("short"));
+        let count = f64::from(u32::try_from(samples.len()).expect("length fits in u32"));
         let power = samples.iter().map(|one| one * one).sum::<f64>() / count;
         samples.iter().map(|one| one * rms / power.sqrt()).collect()
     }

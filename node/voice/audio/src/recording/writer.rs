@@ -495,7 +495,7 @@ mod tests {
             let all = || vec![PathBuf::from("a"), PathBuf::from("b")];
             search.next(is_urgent, all, now).len()
         };
-        assert_eq!(searched(false, now), 2, "the node has started");
+        assert_eq!(searched(false, now), 2, "node startup");
         assert_eq!(searched(false, now), 0);
         assert_eq!(searched(true, now), 2, "rows were replaced");
         now += limits::RECORDINGS_CHECKED;

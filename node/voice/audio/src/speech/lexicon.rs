@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn amounts_need_only_the_rules_of_their_currency() {
-        let german = built_in_files("de").expect("it is part of the program");
+        let german = built_in_files("de").expect("built in");
         let rules = german.rules.replace("%usd:", "%others:");
         let folder = PromptSetFiles { rules: &rules, said: "", ..german };
         let lexicon = PromptSet::parse(&folder).expect("valid");

@@ -138,6 +138,6 @@ mod tests {
         assert_eq!(held, [true, false, true, true]);
         assert_eq!(clips.bytes, three);
         clips.hold(id(5), Arc::new(Clip::from_pcm(vec![0; 1_000])), three);
-        assert_eq!(clips.held.len(), 1, "one that is too long is held alone");
+        assert_eq!(clips.held.len(), 1, "an oversized clip evicts all others");
     }
 }

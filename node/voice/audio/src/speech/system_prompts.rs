@@ -236,7 +236,7 @@ mod tests {
         let unit = if kind == "date" { 86_400 } else { 60 };
         // The year 2028 has 366 days.
         let moment = Timestamp::from_second(1_830_297_600 - 86_400 + n * unit);
-        value(language, kind, &moment.expect("a time").to_string())
+        value(language, kind, &moment.expect("valid timestamp").to_string())
     }
 
     fn of_mailboxes() -> Vec<VoicemailPrompt> {

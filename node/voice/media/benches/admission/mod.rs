@@ -15,14 +15,14 @@ const CALLS_MAX: usize = 1_000;
 /// Measures and prints the table.
 pub fn measure(sounds: &Sounds, scale: f64) {
     let hold = HOLD.mul_f64(scale);
-    let (engine, events) = Engine::start(EngineConfig::default()).expect("starts");
+    let (engine, events) = Engine::start(EngineConfig::default()).expect("engine starts");
     let drain = std::thread::spawn(move || while events.recv().is_some() {});
     let (mut phones, mut lines, mut legs) = (Phones::new(), Vec::new(), Vec::new());
     let mut offer_call = || {
         let is_admitted = engine.admit(MediaWorkload::Transcoding);
         if is_admitted {
             let call = open_legs(&engine, &phones, &[Codec::Opus, Codec::Pcmu], sounds, &mut lines);
-            engine.bridge(call[0], call[1]).expect("connects");
+            engine.bridge(call[0], call[1]).expect("legs are bridged");
             legs.extend(call);
         }
         phones.talk(&lines, ARRIVAL_INTERVAL);
@@ -36,10 +36,10 @@ pub fn measure(sounds: &Sounds, scale: f64) {
     let percent = 100.0 * (processor_time("self", "media-") - before).div_duration_f64(began.elapsed());
     let missed = phones.hang_up();
     // Loss concealment replaces packets that the engine dropped, so the phones' count alone would hide them.
-    let accepted = legs.iter().map(|leg| engine.stats(*leg).expect("open").packets_received);
+    let accepted = legs.iter().map(|leg| engine.stats(*leg).expect("leg is open").packets_received);
     let dropped = missed.sent.saturating_sub(accepted.sum());
     engine.stop();
-    drain.join().expect("took all events");
+    drain.join().expect("event thread finishes");
     let lost = dropped.max(missed.packets);
     let verdict = if lost == 0 { "met" } else { "MISSED" };
     eprintln!("target {verdict}: packets lost at the admission limit: {lost}, limit 0");

@@ -82,7 +82,7 @@ impl Phones {
         // The default buffer holds only 25 ms of traffic, so a stalled receiver thread would drop packets. Exceeding
         // the system limit requires root.
         if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
-            setsockopt(&socket, sockopt::RcvBuf, &BUFFER).expect("sets");
+            setsockopt(&socket, sockopt::RcvBuf, &BUFFER).expect("sets the receive buffer");
         }
         let over = Arc::new(AtomicBool::new(false));
         let ear = socket.try_clone().expect("clones");
@@ -118,7 +118,7 @@ impl Phones {
     pub fn hang_up(self) -> Missed {
         std::thread::sleep(Duration::from_millis(100));
         self.over.store(true, Ordering::Release);
-        let received = self.listener.join().expect("listened");
+        let received = self.listener.join().expect("receiver thread");
         Missed {
             sent: self.sent,
             packets: self.sent.saturating_sub(received.packets),
@@ -159,7 +159,7 @@ fn key(since: usize, length: u32) -> [u8; 4] {
 
 fn listen(socket: UdpSocket, over: &Arc<AtomicBool>) -> JoinHandle<Received> {
     let over = Arc::clone(over);
-    socket.set_read_timeout(Some(Duration::from_millis(50))).expect("sets");
+    socket.set_read_timeout(Some(Duration::from_millis(50))).expect("sets the read timeout");
     std::thread::spawn(move || {
         let mut bytes = [0; 1_500];
         let mut received = Received::default();

@@ -44,7 +44,7 @@ impl Rtpengine {
         let control = UdpSocket::bind((HOST, 0)).expect("binds");
         control.connect((HOST, CONTROL)).expect("connects");
         let wait = Duration::from_millis(100);
-        control.set_read_timeout(Some(wait)).expect("sets");
+        control.set_read_timeout(Some(wait)).expect("sets the read timeout");
         let mut engine = Self { process, control, cookie: 0 };
         let give_up = Instant::now() + PATIENCE;
         while engine.ask(&[("command", "ping")]).is_none() {
@@ -53,7 +53,7 @@ impl Rtpengine {
         }
         // It is up, but may reply slowly on a busy machine.
         let control = &engine.control;
-        control.set_read_timeout(Some(PATIENCE)).expect("sets");
+        control.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         engine
     }
 

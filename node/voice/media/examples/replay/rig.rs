@@ -34,7 +34,7 @@ impl Rig {
             let ports = media.engine.open(leg, SERVICE).expect("opens");
             let socket = UdpSocket::bind((FAR_ENDS, 0)).expect("binds");
             socket.connect((SERVICE, ports.rtp_port)).expect("connects");
-            socket.set_nonblocking(true).expect("sets");
+            socket.set_nonblocking(true).expect("sets non-blocking mode");
             let agreed = LegMedia::new(socket.local_addr().expect("bound"), codec);
             media.engine.configure(leg, agreed).expect("configures");
             socket

@@ -78,7 +78,7 @@ pub(crate) struct KernelRelay {
 
 impl std::fmt::Debug for KernelRelay {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "KernelRelay({} lanes free)", self.free.len())
+        write!(f, "KernelRelay({} entries free)", self.free.len())
     }
 }
 

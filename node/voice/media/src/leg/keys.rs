@@ -166,7 +166,7 @@ impl Leg {
         if is_held { InbandDtmf::Held } else { InbandDtmf::Passes }
     }
 
-    #[allow(clippy::too_many_arguments, reason = "one step of `tick`, cut off for its length")]
+    #[allow(clippy::too_many_arguments, reason = "a step of `tick`, extracted for length")]
     pub(super) fn send_dtmf_event(
         &mut self,
         media: &LegMedia,
@@ -242,7 +242,7 @@ mod tests {
         guard.is_on = is_on;
         let held = keys.iter().filter(|(after_ms, key)| {
             now += Duration::from_millis(*after_ms);
-            let digit = Digit::from_char(*key).expect("a key");
+            let digit = Digit::from_char(*key).expect("valid digit");
             let is_held = guard.note(digit, now);
             // One digit spans many packets.
             assert_eq!(guard.note(digit, now), is_held);
@@ -254,7 +254,7 @@ mod tests {
     #[test]
     fn star_after_a_pause_and_the_keys_behind_it_are_held() {
         let menu = [(0, '1'), (300, '*'), (300, '2')];
-        assert_eq!(held(true, &menu), "", "somebody answers a machine");
+        assert_eq!(held(true, &menu), "", "input for a remote IVR");
         let code = [(0, '*'), (2_000, '2'), (300, '7'), (2_600, '8')];
         assert_eq!(held(true, &code), "*27");
         assert_eq!(held(true, &[(0, '5'), (2_600, '*')]), "*");

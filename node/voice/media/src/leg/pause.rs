@@ -271,9 +271,9 @@ mod tests {
     fn empty_packets_do_not_end_a_pause() {
         let mut far = FarEnd::new();
         far.sends(0, 1, SOUND);
-        assert!(far.sends(500, 2, PacketContent::Sound(0)), "nothing is known yet");
+        assert!(far.sends(500, 2, PacketContent::Sound(0)), "DTX not yet detected");
         far.sends(1_000, 3, SOUND);
-        assert!(far.is_silent(1_500), "it has paused before");
+        assert!(far.is_silent(1_500), "DTX was detected");
         assert!(!far.sends(1_500, 4, PacketContent::Sound(0)) && far.is_silent(1_500));
     }
 
@@ -281,14 +281,14 @@ mod tests {
     fn a_phone_that_stops_without_a_word_is_known_from_then_on() {
         let mut far = FarEnd::new();
         far.sends(0, 1, SOUND);
-        assert!(!far.is_silent(500), "its packets may be lost");
+        assert!(!far.is_silent(500), "could be packet loss");
         far.sends(1_000, 2, SOUND);
         assert!(!far.is_silent(1_060) && far.is_silent(1_080));
         let mut far = FarEnd::new();
         far.sends(0, 1, SOUND);
         far.pauses.on_renegotiation();
         far.sends(1_000, 2, SOUND);
-        assert!(!far.is_silent(2_000), "it was on hold");
+        assert!(!far.is_silent(2_000), "the gap was a hold");
         // Timestamps also jump after packet loss and after DTMF.
         for (number, content) in [(3, SOUND), (2, PacketContent::Key)] {
             let mut far = FarEnd::new();

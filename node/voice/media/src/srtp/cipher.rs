@@ -309,14 +309,14 @@ mod tests {
     }
 
     fn array<const N: usize>(hex: &str) -> [u8; N] {
-        bytes(hex).try_into().expect("so many bytes")
+        bytes(hex).try_into().expect("expected length")
     }
 
     /// RFC 3711 appendix B.3.
     #[test]
     fn keys_are_derived_as_in_the_standard() {
         let master = "e1f97a0d3e018be0d64fa32c06de4139 0ec675ad498afeebb6960b3aabe6";
-        let master = MasterKey::new(Suite::Counter80, &bytes(master)).expect("its length");
+        let master = MasterKey::new(Suite::Counter80, &bytes(master)).expect("valid key length");
         let [encryption, authentication, salt] = CipherPurpose::Packets.labels();
         let key: [u8; 16] = derive(&master, encryption);
         assert_eq!(key, array("c61e7a93744f39ee10734afe3ff7a087"));

@@ -206,7 +206,7 @@ impl SrtpReceiver {
             }
         };
         self.streams.extend(heard);
-        self.streams.last_mut().expect("one was there or was added")
+        self.streams.last_mut().expect("a stream exists or was just added")
     }
 }
 

@@ -217,7 +217,7 @@ mod tests {
         first.mark_seen(3);
         assert_eq!(first.index_of(65_535), None, "before the stream began");
         let last = ReplayWindow { next: NUMBERS, passed: 1 };
-        assert_eq!(last.index_of(0), None, "the key is used up");
+        assert_eq!(last.index_of(0), None, "the key is exhausted");
     }
 
     #[test]
@@ -246,6 +246,6 @@ mod tests {
         assert_eq!((heard.take_new_rollover(), heard.take_new_rollover()), (told, None));
         let mut resumed = InboundStream::new(7);
         resumed.record_packet(3 * ROUND, 3);
-        assert_eq!(resumed.take_new_rollover(), None, "the others know it");
+        assert_eq!(resumed.take_new_rollover(), None, "a restored counter is not reported");
     }
 }

@@ -4,7 +4,7 @@ use super::*;
 use strowger_types::srtp::Suite;
 
 fn key(suite: Suite, byte: u8) -> MasterKey {
-    MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("its length")
+    MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("valid key length")
 }
 
 /// An RTP packet with a 20-byte payload.
@@ -66,17 +66,17 @@ fn packets_of_other_programs_are_read_and_written() {
              80000001",
         ),
     ] {
-        let master = MasterKey::new(suite, &bytes(master)).expect("its length");
+        let master = MasterKey::new(suite, &bytes(master)).expect("valid key length");
         let (mut outbound, mut inbound) = (SrtpSender::new(&master), SrtpReceiver::new(&master, 0));
         let mut packet = bytes(sound);
         let length = packet.len();
         packet.resize(length + 16, 0);
-        let written = outbound.protect_rtp(&mut packet, length).expect("room");
+        let written = outbound.protect_rtp(&mut packet, length).expect("fits");
         assert_eq!(packet[..written], bytes(sealed_sound), "{suite:?}");
         let read = opened(&mut inbound, &bytes(sealed_sound));
         assert_eq!(read, Ok(bytes(sound)), "{suite:?}");
         let mut packet = bytes(sealed_report);
-        let read = inbound.unprotect_rtcp(&mut packet).expect("the key fits");
+        let read = inbound.unprotect_rtcp(&mut packet).expect("authenticates");
         assert_eq!(packet[..read], bytes(report), "{suite:?}");
     }
 }
@@ -93,7 +93,7 @@ fn each_suite_carries_sound_and_reports() {
             let report = [0x81, 201, 0, 2, 0, 0, 0, 5, count, 7, 7, 7];
             let mut bytes = [0; 60];
             bytes[..12].copy_from_slice(&report);
-            let length = outbound.protect_rtcp(&mut bytes, 12).expect("room");
+            let length = outbound.protect_rtcp(&mut bytes, 12).expect("fits");
             let mut again = bytes;
             assert_eq!(inbound.unprotect_rtcp(&mut bytes[..length]), Ok(12));
             assert_eq!(bytes[..12], report);
@@ -114,7 +114,7 @@ fn repeated_changed_and_foreign_packets_are_refused() {
         let first = sealed(&mut outbound, 5, 10).expect("new");
         let second = sealed(&mut outbound, 5, 11).expect("new");
         assert!(opened(&mut inbound, &second).is_ok());
-        assert!(opened(&mut inbound, &first).is_ok(), "it was late");
+        assert!(opened(&mut inbound, &first).is_ok(), "reordered packet");
         let again = opened(&mut inbound, &first);
         assert_eq!(again, Err(UnprotectError::Repeated));
         let third = sealed(&mut outbound, 5, 12).expect("new");
@@ -128,7 +128,7 @@ fn repeated_changed_and_foreign_packets_are_refused() {
         for bytes in [&foreign, &packet(5, 12), &third[..11].to_vec(), &Vec::new()] {
             assert_eq!(opened(&mut inbound, bytes), Err(UnprotectError::Forged));
         }
-        assert!(opened(&mut inbound, &third).is_ok(), "nothing has changed");
+        assert!(opened(&mut inbound, &third).is_ok(), "rejected packets leave the state unchanged");
     }
 }
 
@@ -140,7 +140,7 @@ fn no_number_is_used_twice_with_a_key() {
     // A packet that was recovered by FEC arrives late after all.
     assert!(!uses(1, 101) && !uses(1, 102));
     assert!(uses(2, 101), "another stream");
-    assert!(!uses(1, 103), "the first one never comes back");
+    assert!(!uses(1, 103), "an earlier SSRC is never reused");
     assert!(uses(2, 102));
 }
 
@@ -200,7 +200,7 @@ fn a_new_key_keeps_what_belongs_to_the_other_one() {
     let mut first = SrtpSession::new(keys(a, b));
     assert!(sealed(&mut first.outbound, 5, 10).is_some());
     let mut second = SrtpSession::new(keys(a, c));
-    assert!(second.continue_from(first), "our stream goes on");
+    assert!(second.continue_from(first), "the outbound stream continues");
     assert!(sealed(&mut second.outbound, 5, 10).is_none());
     let mut third = SrtpSession::new(keys(b, c));
     assert!(!third.continue_from(second));

@@ -39,7 +39,7 @@ impl Browser {
     /// A browser with this name in its certificate.
     fn named(name: &str) -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         let key = rcgen::KeyPair::generate().expect("a key");
         let mut params = rcgen::CertificateParams::default();
         let names = &mut params.distinguished_name;
@@ -75,7 +75,7 @@ impl Browser {
     /// Sends a connectivity check with the correct credentials.
     fn checks(&self, to: SocketAddr) {
         let is_answered = self.check(to, ("here:there", PASSWORD), PATIENCE);
-        assert!(is_answered, "the browser finds the way");
+        assert!(is_answered, "the connectivity check succeeds");
     }
 
     /// Sends a connectivity check with these credentials. True if it is answered within `timeout`.
@@ -84,15 +84,15 @@ impl Browser {
         let check = StunMessage::binding_request(names, asked, true, 1, 1, true);
         let mut buffer = [0; 300];
         let length = check.to_bytes(Some(password.as_bytes()), &mut buffer, hmac_sha1);
-        let length = length.expect("room");
+        let length = length.expect("fits");
         self.socket.send_to(&buffer[..length], to).expect("sends");
-        self.socket.set_read_timeout(Some(wait)).expect("sets");
+        self.socket.set_read_timeout(Some(wait)).expect("sets the read timeout");
         let answered = self.socket.recv(&mut buffer);
-        self.socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        self.socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         let Ok(length) = answered else {
             return false;
         };
-        let answer = StunMessage::parse(&buffer[..length]).expect("an answer");
+        let answer = StunMessage::parse(&buffer[..length]).expect("STUN response");
         assert!(answer.is_successful_binding_response());
         assert!(answer.trans_id() == asked && answer.verify(PASSWORD.as_bytes(), hmac_sha1));
         assert_eq!(answer.mapped_address(), self.socket.local_addr().ok());
@@ -101,11 +101,11 @@ impl Browser {
 
     /// Runs the DTLS handshake as client. Returns the peer's certificate fingerprint, or `None` if it stops responding.
     fn shake(&mut self, to: SocketAddr) -> Option<[u8; 32]> {
-        let config = Arc::new(Config::builder().build().expect("usual settings"));
+        let config = Arc::new(Config::builder().build().expect("default config"));
         let mut dtls = Dtls::new_12(config, self.certificate.clone(), Instant::now());
         dtls.set_active(true);
         let (mut proved, mut room) = (None, [0; 4_096]);
-        dtls.handle_timeout(Instant::now()).expect("begins");
+        dtls.handle_timeout(Instant::now()).expect("starts");
         loop {
             loop {
                 match dtls.poll_output(&mut room) {
@@ -116,7 +116,7 @@ impl Browser {
                     Output::KeyingMaterial(material, profile) => {
                         assert_eq!(profile, SrtpProfile::AEAD_AES_256_GCM);
                         // The keys are from the server's side, so swap them.
-                        let keys = derive_srtp_keys(profile, &material).expect("enough");
+                        let keys = derive_srtp_keys(profile, &material).expect("enough keying material");
                         let srtp = (SrtpSender::new(&keys.theirs), SrtpReceiver::new(&keys.ours, 0));
                         self.srtp = Some(srtp);
                     }
@@ -129,8 +129,8 @@ impl Browser {
             }
             let mut buffer = [0; 2_000];
             let length = self.socket.recv(&mut buffer).ok()?;
-            dtls.handle_timeout(Instant::now()).expect("goes on");
-            dtls.handle_packet(&buffer[..length]).expect("fits");
+            dtls.handle_timeout(Instant::now()).expect("handles the timeout");
+            dtls.handle_packet(&buffer[..length]).expect("valid DTLS");
         }
     }
 
@@ -140,7 +140,7 @@ impl Browser {
         let mut buffer = [byte; 300];
         buffer[..12].copy_from_slice(&packet(self.sequence));
         let (outbound, _) = self.srtp.as_mut().expect("keys");
-        let length = outbound.protect_rtp(&mut buffer, 172).expect("room");
+        let length = outbound.protect_rtp(&mut buffer, 172).expect("fits");
         self.socket.send_to(&buffer[..length], to).expect("sends");
     }
 
@@ -148,7 +148,7 @@ impl Browser {
     fn hear(&mut self) -> (u32, Vec<u8>) {
         let mut buffer = [0; 2_000];
         loop {
-            let length = self.socket.recv(&mut buffer).expect("in time");
+            let length = self.socket.recv(&mut buffer).expect("a packet arrives");
             if buffer[0] == 0x80 && !(192..=223).contains(&buffer[1]) {
                 let (_, inbound) = self.srtp.as_mut().expect("keys");
                 let length = inbound.unprotect_rtp(&mut buffer[..length]).expect("encrypted");
@@ -176,7 +176,7 @@ struct Phone {
 impl Phone {
     fn join(engine: &Engine, leg: LegKey) -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         let open = engine.open(leg, [127, 0, 0, 1].into()).expect("opens");
         let own = socket.local_addr().expect("bound");
         let media = LegMedia::new(own, Codec::Pcmu);
@@ -192,7 +192,7 @@ impl Phone {
 
     fn hear(&self) -> Vec<u8> {
         let mut buffer = [0; 2_000];
-        let length = self.socket.recv(&mut buffer).expect("in time");
+        let length = self.socket.recv(&mut buffer).expect("a packet arrives");
         buffer[12..length].to_vec()
     }
 }
@@ -204,7 +204,7 @@ fn engine(first: u16) -> (Engine, EventReceiver) {
 
 fn agreed_keys(events: &EventReceiver) -> SrtpKeys {
     loop {
-        let event = events.recv_timeout(PATIENCE).expect("in time");
+        let event = events.recv_timeout(PATIENCE).expect("an event arrives");
         if let Some(Event::Secured { keys, .. }) = event {
             return keys;
         }
@@ -231,7 +231,7 @@ fn browser_and_phone_talk_and_go_on_with_another_node() {
     let mut phone = Phone::join(&first, there);
     first.bridge(here, there).expect("bridges");
     browser.checks(at);
-    assert_eq!(browser.shake(at), fingerprint(), "as the SDP says");
+    assert_eq!(browser.shake(at), fingerprint(), "matches the SDP fingerprint");
     let keys = agreed_keys(&events);
     let ssrc = talk(&mut browser, at, &mut phone);
 
@@ -242,7 +242,7 @@ fn browser_and_phone_talk_and_go_on_with_another_node() {
     let mut phone = Phone::join(&second, there);
     second.bridge(here, there).expect("bridges");
     let later = talk(&mut browser, at, &mut phone);
-    assert_ne!(later, ssrc, "no stream is sent on with the same keys");
+    assert_ne!(later, ssrc, "an SSRC must not be reused with the same keys");
 }
 
 #[test]
@@ -254,14 +254,14 @@ fn strangers_get_no_answer_to_anything() {
         assert!(!browser.check(at, proof, NOTHING), "{proof:?}");
     }
     // A DTLS record, plain RTP, and a STUN message that is not a binding request.
-    browser.socket.set_read_timeout(Some(NOTHING)).expect("sets");
+    browser.socket.set_read_timeout(Some(NOTHING)).expect("sets the read timeout");
     let hello = [&[22, 254, 253][..], &[0; 60]].concat();
     let sound = [&packet(1)[..], &[7; 160]].concat();
     let other = [&[0, 17, 0, 0, 33, 18, 164, 66][..], &[0; 12]].concat();
     for bytes in [&hello[..], &sound, &other, &[], &[0], &[22], &[128]] {
         browser.socket.send_to(bytes, at).expect("sends");
     }
-    assert!(browser.socket.recv(&mut [0; 2_000]).is_err(), "silence");
+    assert!(browser.socket.recv(&mut [0; 2_000]).is_err(), "no response");
     // The real browser is still answered.
     browser.checks(at);
     assert!(browser.shake(at).is_some());
@@ -275,8 +275,8 @@ fn browser_with_another_certificate_gets_no_keys() {
     let at = browser.join(&engine, LegKey(1), agreed);
     browser.checks(at);
     let patience = Some(NOTHING * 5);
-    browser.socket.set_read_timeout(patience).expect("sets");
-    assert_eq!(browser.shake(at), None, "our last message does not come");
+    browser.socket.set_read_timeout(patience).expect("sets the read timeout");
+    assert_eq!(browser.shake(at), None, "the server's last flight is withheld");
     while let Some(event) = events.try_recv() {
         assert!(!matches!(event, Event::Secured { .. }), "{event:?}");
     }

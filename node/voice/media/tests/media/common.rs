@@ -69,7 +69,7 @@ impl Phone {
     /// Like `for_leg`, from another host.
     pub fn from_host(host: IpAddr, leg: LegKey, to: SocketAddr) -> Self {
         let socket = UdpSocket::bind((host, 0)).expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         Self { socket, leg, to, sequence: 65_530, timestamp: 90_000, ssrc: 0xabcd }
     }
 
@@ -105,7 +105,7 @@ impl Phone {
 
     /// The next packet, if it arrives within `timeout`.
     pub fn listen_for(&self, wait: Duration) -> Option<Rtp> {
-        self.socket.set_read_timeout(Some(wait)).expect("sets");
+        self.socket.set_read_timeout(Some(wait)).expect("sets the read timeout");
         let mut bytes = [0; 2_000];
         let (length, source) = self.socket.recv_from(&mut bytes).ok()?;
         assert!(length >= 12 && bytes[0] == 0x80, "plain RTP");

@@ -15,13 +15,13 @@ fn gateway(engine: &Engine, key: u128) -> Phone {
 fn to_fax(engine: &Engine, phone: &Phone) {
     let media = LegMedia { fax: true, dtmf_payload_type: None, dtmf_own_type: None, ..phone.media(Codec::Pcma) };
     engine.configure(phone.leg, media).expect("configures");
-    engine.stats(phone.leg).expect("carried out");
+    engine.stats(phone.leg).expect("applied");
 }
 
 /// The next datagram that a phone receives, unparsed.
 fn next(phone: &Phone) -> Vec<u8> {
     let mut bytes = [0; 2_000];
-    let (length, _) = phone.socket.recv_from(&mut bytes).expect("in time");
+    let (length, _) = phone.socket.recv_from(&mut bytes).expect("a datagram arrives");
     bytes[..length].to_vec()
 }
 
@@ -58,7 +58,7 @@ fn datagrams_of_fax_pass_byte_for_byte_both_ways() {
     while let Some(event) = events.try_recv() {
         assert_eq!(missing(&event), None, "{event:?}");
     }
-    engine.configure(a.leg, a.media(Codec::Pcma)).expect("sound again");
+    engine.configure(a.leg, a.media(Codec::Pcma)).expect("back to audio");
     event(&events, missing);
 }
 

@@ -90,7 +90,7 @@ fn damaged_files_are_refused_and_do_no_harm() {
         }
     }
     for unknown in [&b"hello"[..], &[0xff, 0xfe, b'a', 0]] {
-        let refused = Clip::from_file(unknown).expect_err("no sound");
+        let refused = Clip::from_file(unknown).expect_err("not audio");
         assert_eq!(refused, ClipError::Unknown);
     }
     assert_eq!(Clip::from_file(&[]).expect_err("empty"), ClipError::Empty);

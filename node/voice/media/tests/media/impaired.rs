@@ -168,7 +168,7 @@ fn masked_audio_of_a_mixed_leg_is_not_streamed() {
         tap.connect(&engine, [&[TALKER], &[]], at(resumed)).expect("connects");
         for end in (resumed..1_900).step_by(20) {
             rig.run(&packets, end + 60);
-            let [frame, _] = tap.read(at(end), at(end + 60)).expect("in time");
+            let [frame, _] = tap.read(at(end), at(end + 60)).expect("the frame is still buffered");
             // In µ-law, the secret is below 0x80 and silence is 0xff.
             let allowed = 0x80..=if end < 1_760 { 0xff } else { 0xc0 };
             assert!(frame.iter().all(|byte| allowed.contains(byte)), "{stall:?} at {end}");

@@ -29,20 +29,20 @@ struct Talk {
 
 impl Talk {
     fn begin() -> Option<Self> {
-        let all = capabilities(None).expect("Linux tells");
+        let all = capabilities(None).expect("readable capabilities");
         let is_whole_root =
             std::fs::read_to_string("/proc/self/uid_map").is_ok_and(|map| map.contains(&u32::MAX.to_string()));
         if !all.effective.contains(OF_SERVICE | CapabilitySet::SYS_ADMIN) || !is_whole_root {
             strowger_tests::prerequisite::missing("root, to load eBPF programs");
             return None;
         }
-        unshare(CloneFlags::CLONE_NEWNET).expect("root may");
+        unshare(CloneFlags::CLONE_NEWNET).expect("permitted for root");
         run("ip link set lo up");
         let config = EngineConfig { in_kernel: Some(local(2)), ..EngineConfig::default() };
         let effective = OF_SERVICE;
-        set_capabilities(None, CapabilitySets { effective, ..all }).expect("fewer are allowed");
+        set_capabilities(None, CapabilitySets { effective, ..all }).expect("drops capabilities");
         let (engine, events) = Engine::start(config).expect("starts");
-        set_capabilities(None, all).expect("they are still permitted");
+        set_capabilities(None, all).expect("restores capabilities");
         let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
         // Sequence number and timestamp wrap after a hundred packets.
         (a.sequence, a.timestamp) = (u16::MAX - 100, u32::MAX - 16_000);
@@ -115,14 +115,14 @@ impl Talk {
         bytes.extend([byte; 160]);
         let octets = |address: SocketAddr| match address.ip() {
             IpAddr::V4(ip) => ip.octets(),
-            IpAddr::V6(_) => panic!("the talk has IPv4"),
+            IpAddr::V6(_) => panic!("the call uses IPv4"),
         };
         let all = [&octets(from)[..], &octets(to), &[0, 17, 0, 180], &bytes].concat();
         let words = all.as_chunks().0.iter();
         let sum: u32 = words.map(|word| u32::from(u16::from_be_bytes(*word))).sum();
         let checksum = change(!((sum % 0xffff) as u16));
         bytes[6..8].copy_from_slice(&checksum.to_be_bytes());
-        let raw = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::UDP)).expect("root may");
+        let raw = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::UDP)).expect("permitted for root");
         raw.bind(&from.into()).expect("binds");
         raw.send_to(&bytes, &to.into()).expect("sends");
     }
@@ -230,7 +230,7 @@ fn phone_that_gets_another_port_hears_there_at_once() {
     talk.a.wait_until_received(&talk.engine, received + 1);
     talk.b.talk(Codec::Pcmu, 2);
     assert_eq!(talk.a.listen().payload, [2; 160]);
-    old.set_nonblocking(true).expect("any socket can");
+    old.set_nonblocking(true).expect("sets non-blocking mode");
     assert!(old.recv(&mut [0; 200]).is_err(), "the old port gets nothing");
     talk.last = Some(talk.b.listen());
     talk.until_in_kernel();
@@ -319,7 +319,7 @@ fn checksums_stay_right_absent_or_wrong() {
     // On a busy machine the entry may close between two packets, so that the worker relays some; then retry.
     let began = Instant::now();
     loop {
-        assert!(began.elapsed() < PATIENCE, "the kernel never relayed all");
+        assert!(began.elapsed() < PATIENCE, "the kernel never relayed all four packets");
         let before = talk.packets_in_kernel();
         for (byte, change) in [(1, right), (2, absent), (3, wrong), (4, right)] {
             talk.send_with_checksum(byte, change);

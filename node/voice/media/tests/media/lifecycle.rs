@@ -30,7 +30,7 @@ fn impossible_configurations_are_refused() {
 #[test]
 fn sound_has_priority_where_the_system_allows_it() {
     use rustix::process::{Pid, getpriority_process, nice};
-    let own = getpriority_process(None).expect("it has one");
+    let own = getpriority_process(None).expect("readable priority");
     let allowed = std::thread::spawn(|| nice(-10)).join().expect("no panic");
     let (engine, _events) = engine(30_368..=30_369, 1);
     engine.open(LegKey(1), local(2)).expect("free");
@@ -93,7 +93,7 @@ fn a_given_port_is_opened_for_a_call_taken_over() {
     engine.open_at(LegKey(2).into(), local(2), 30_322).expect("free again");
     let coming = "192.0.2.1".parse().expect("an address");
     let early = engine.open_at(LegKey(3).into(), coming, 30_322);
-    assert!(early.is_ok(), "its address may still be elsewhere: {early:?}");
+    assert!(early.is_ok(), "the address need not be assigned yet: {early:?}");
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn unknown_twice_opened_and_twice_closed_legs_get_clear_answers() {
     assert!(matches!(engine.open(leg, local(2)), Err(OpenError::Stopped)));
     assert_eq!(engine.ports_in_use(), 0);
     drop(engine);
-    assert_eq!(events.recv_timeout(PATIENCE), Ok(None), "the end of events");
+    assert_eq!(events.recv_timeout(PATIENCE), Ok(None), "the event channel is closed");
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_leg_bridged_anew_leaves_its_old_partner_alone() {
     phones[2].talk(Codec::Pcmu, 2);
     assert_eq!(phones[0].listen().payload, vec![2; 160]);
     engine.unbridge(legs[2]).expect("unbridges");
-    engine.stats(legs[2]).expect("carried out");
+    engine.stats(legs[2]).expect("applied");
     phones[2].talk(Codec::Pcmu, 3);
     phones[2].wait_until_received(&engine, 2);
     assert!(phones[0].listen_for(Duration::from_millis(20)).is_none());
@@ -222,7 +222,7 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
         }
         Step::Stop(leg) => (engine.stop_playing(LegKey(leg)), known(leg)),
         Step::Digit(leg) => {
-            let digit = Digit::from_event(1).expect("a key");
+            let digit = Digit::from_event(1).expect("valid digit");
             match engine.send_digit(LegKey(leg), digit, 40) {
                 Err(MediaError::NoTelephoneEvents(_)) => (Ok(()), known(leg)),
                 other => (other, known(leg)),

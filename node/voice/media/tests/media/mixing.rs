@@ -17,7 +17,7 @@ fn take(phone: &Phone) -> Vec<i16> {
     while let Some(packet) = phone.listen_for(Duration::from_millis(1)) {
         assert_eq!(packet.payload_type, 0, "only audio is mixed");
         let mut samples = vec![0; packet.payload.len()];
-        PcmuDecoder::new().decode_into(&packet.payload, &mut samples).expect("as many samples as bytes");
+        PcmuDecoder::new().decode_into(&packet.payload, &mut samples).expect("one sample per byte");
         sound.extend(samples);
     }
     sound
@@ -40,7 +40,7 @@ fn assert_received(phone: &Phone, wanted: &[u16]) {
     for hz in TONES {
         let share = share(&sound, hz);
         let fits = if wanted.contains(&hz) { share > 0.3 } else { share < 0.01 };
-        assert!(fits, "{}: {share} of the sound has {hz} Hz", phone.leg);
+        assert!(fits, "{}: {share} of the power is at {hz} Hz", phone.leg);
     }
 }
 
@@ -172,7 +172,7 @@ fn mix_of_nobody_is_silence_at_the_rate_of_the_leg() {
     assert_eq!(second.sequence, first.sequence.wrapping_add(1));
     assert_eq!(second.timestamp, first.timestamp.wrapping_add(240));
     engine.unbridge(phone.leg).expect("unbridges");
-    engine.stats(phone.leg).expect("carried out");
+    engine.stats(phone.leg).expect("applied");
     while phone.listen_for(Duration::from_millis(1)).is_some() {}
     assert_eq!(phone.listen_for(Duration::from_millis(100)), None);
 }

@@ -18,10 +18,10 @@ const OPUS: u8 = 107;
 /// A tone encoded as Opus packets.
 fn packets(hz: f64) -> Vec<Vec<u8>> {
     let encoder = opus::Encoder::new(48_000, Channels::Mono, Application::Voip);
-    let mut encoder = encoder.expect("memory");
-    encoder.set_bitrate(Bitrate::Bits(24_000)).expect("known");
-    encoder.set_inband_fec(true).expect("known");
-    encoder.set_packet_loss_perc(10).expect("known");
+    let mut encoder = encoder.expect("allocates");
+    encoder.set_bitrate(Bitrate::Bits(24_000)).expect("supported");
+    encoder.set_inband_fec(true).expect("supported");
+    encoder.set_packet_loss_perc(10).expect("supported");
     let sample = |n: usize| (TAU * hz * n as f64 / 48_000.0).sin() * 8_000.0;
     let sound: Vec<i16> = (0..PACKETS * SAMPLES).map(|n| sample(n) as i16).collect();
     let frames = sound.chunks_exact(SAMPLES);
@@ -69,7 +69,7 @@ fn share(sound: &[i16], hz: f64, rate: usize) -> f64 {
 
 /// A tone's fraction of the power in the next Opus packets received.
 fn heard(phone: &Phone, hz: f64) -> f64 {
-    let mut decoder = opus::Decoder::new(48_000, Channels::Mono).expect("memory");
+    let mut decoder = opus::Decoder::new(48_000, Channels::Mono).expect("allocates");
     let (mut sound, mut last) = (Vec::new(), None);
     for _ in 0..PACKETS / 2 {
         let packet = phone.listen();
@@ -79,7 +79,7 @@ fn heard(phone: &Phone, hz: f64) -> f64 {
         }
         let mut samples = [0; SAMPLES];
         let count = decoder.decode(&packet.payload, &mut samples, false);
-        assert_eq!(count.expect("a packet of Opus"), SAMPLES);
+        assert_eq!(count.expect("valid Opus"), SAMPLES);
         sound.extend(samples);
     }
     share(&sound, hz, 48_000)
@@ -193,7 +193,7 @@ fn keys_keep_their_length_between_two_clock_rates() {
     assert_eq!(pressed, ('5', 160));
     assert_eq!(plain.listen().payload, [5, 0x8a, 5, 0]);
 
-    let key = Digit::from_char('5').expect("a key");
+    let key = Digit::from_char('5').expect("valid digit");
     engine.send_digit(full.leg, key, 160).expect("sends");
     let mut frames = std::iter::from_fn(|| Some(full.listen().payload));
     let end = frames.find(|payload| payload[1] & 0x80 != 0);

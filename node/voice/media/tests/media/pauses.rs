@@ -37,7 +37,7 @@ impl Line {
         self.sent += 1;
         let give_up = Instant::now() + PATIENCE;
         while self.exchange.engine.totals().packets_received < self.sent {
-            assert!(Instant::now() < give_up, "a packet is not taken");
+            assert!(Instant::now() < give_up, "packet not received");
             self.exchange.run(self.now);
         }
     }
@@ -134,7 +134,7 @@ fn pauses_of_a_phone_are_heard_as_noise() {
     line.exchange.recorder.stop(KEY);
     line.pass(1);
     let passages = std::iter::from_fn(|| line.exchange.passages.recv_timeout(Duration::ZERO));
-    let last = passages.last().expect("the recording has an end");
+    let last = passages.last().expect("final chunk");
     let own: Vec<u8> = last.sound.into_iter().step_by(2).collect();
     assert!((150.0..210.0).contains(&size(&own)), "{}", size(&own));
 

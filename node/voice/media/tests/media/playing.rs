@@ -32,7 +32,7 @@ fn a_clip_is_played_once_and_its_end_reported() {
     assert_eq!(&received[..700], clip.encoded(Law::A));
     assert_eq!(&received[700..], [0xd5; 100]);
     assert_eq!(event(&events, ended), (PlayToken(7), true));
-    assert!(a.listen_for(Duration::from_millis(60)).is_none(), "silence behind the clip");
+    assert!(a.listen_for(Duration::from_millis(60)).is_none(), "nothing is sent after the clip");
     assert!(packets[0].marker && packets[1..].iter().all(|p| !p.marker));
 }
 
@@ -49,7 +49,7 @@ fn timestamps_pass_while_nothing_is_played() {
     play(2).expect("plays");
     let next = a.listen();
     assert_eq!(next.sequence, first.sequence.wrapping_add(1));
-    assert!(next.marker, "it begins after a pause (RFC 3551 §4.1)");
+    assert!(next.marker, "first packet after a pause (RFC 3551 §4.1)");
     let passed = Duration::from_micros(125) * next.timestamp.wrapping_sub(first.timestamp);
     let slack = Duration::from_millis(100);
     assert!(passed >= pause && passed < next.at - first.at + slack, "{passed:?}");
@@ -103,7 +103,7 @@ fn music_goes_on_after_a_hold_with_another_codec_and_port() {
     engine.configure(a.leg, held).expect("holds");
     let give_up = Instant::now() + crate::common::PATIENCE;
     while a.listen_for(Duration::from_millis(100)).is_some() {
-        assert!(Instant::now() < give_up, "a phone that holds hears music");
+        assert!(Instant::now() < give_up, "music is still sent during hold");
     }
     let resumed = Phone::at(a.leg, a.to);
     let media = resumed.media(Codec::Pcma);
@@ -127,7 +127,7 @@ fn playing_covers_the_relay_and_gives_it_back() {
     a.talk(Codec::Pcmu, 2);
     a.wait_until_received(&engine, 2);
     b.talk(Codec::Pcmu, 3);
-    assert_eq!(a.listen().payload, vec![3; 160], "the other way is open");
+    assert_eq!(a.listen().payload, vec![3; 160], "the reverse direction is unaffected");
     engine.play_tone(b.leg, Tone::Sine(440), Some(100), PlayToken(5)).expect("plays");
     assert_eq!(event(&events, ended), (PlayToken(0), false), "replaced");
     assert_eq!(event(&events, ended), (PlayToken(5), true));
@@ -135,7 +135,7 @@ fn playing_covers_the_relay_and_gives_it_back() {
     let mut last = music;
     let after = loop {
         let packet = b.listen();
-        assert_ne!(packet.payload, vec![2; 160], "covered audio is not heard");
+        assert_ne!(packet.payload, vec![2; 160], "pre-empted audio is not relayed");
         assert_eq!(packet.sequence, last.sequence.wrapping_add(1));
         let step = packet.timestamp.wrapping_sub(last.timestamp);
         assert!((160..80_000).contains(&step), "the timestamp jumped by {step}");
@@ -186,13 +186,13 @@ fn playing_waits_until_the_leg_is_configured() {
     let (engine, events) = engine(30_240..=30_249, 1);
     let a = Phone::open(&engine, 1, local(2));
     engine.play(a.leg, ramp(160), Repeat::Once, PlayToken(3)).expect("plays");
-    engine.stats(a.leg).expect("carried out");
+    engine.stats(a.leg).expect("applied");
     engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
     assert_eq!(a.listen().payload.len(), 160);
     assert_eq!(event(&events, ended), (PlayToken(3), true));
     let empty = Arc::new(Clip::from_pcm(Vec::new()));
     engine.play(a.leg, empty, Repeat::Loop, PlayToken(4)).expect("plays");
-    assert_eq!(event(&events, ended), (PlayToken(4), true), "an empty clip ends at once");
+    assert_eq!(event(&events, ended), (PlayToken(4), true), "an empty clip ends immediately");
 }
 
 #[test]
@@ -208,7 +208,7 @@ fn sender_reports_go_to_the_next_port_and_name_our_source() {
         .expect("a free pair");
     let mut a = Phone::open(&engine, 1, local(2));
     a.socket = rtp;
-    rtcp.set_read_timeout(Some(crate::common::PATIENCE)).expect("sets");
+    rtcp.set_read_timeout(Some(crate::common::PATIENCE)).expect("sets the read timeout");
     engine.configure(a.leg, a.media(Codec::Pcmu)).expect("configures");
     engine.play(a.leg, ramp(1_000), Repeat::Loop, PlayToken(1)).expect("plays");
     let received = a.listen();
@@ -219,7 +219,7 @@ fn sender_reports_go_to_the_next_port_and_name_our_source() {
     let length = rtcp.recv(&mut report).expect("a report at the end");
     assert_eq!(report[..2], [0x81, 200], "a sender report with one block");
     assert_eq!(report[4..8], received.ssrc.to_be_bytes());
-    assert_eq!(report[28..32], a.ssrc.to_be_bytes(), "about the phone");
+    assert_eq!(report[28..32], a.ssrc.to_be_bytes(), "the report block is for the phone's SSRC");
     assert_eq!(report[length - 8..length - 4], [0x81, 203, 0, 1], "BYE");
 }
 
@@ -243,7 +243,7 @@ fn phone_that_moved_is_sent_nothing_while_in_doubt() {
     let silence = |phone: &Phone| {
         let give_up = Instant::now() + crate::common::PATIENCE;
         while phone.listen_for(QUIET).is_some() {
-            assert!(Instant::now() < give_up, "it is still sent music");
+            assert!(Instant::now() < give_up, "music is still being sent");
         }
     };
     silence(&a);

@@ -21,7 +21,7 @@ fn assert_has(passage: &RecordingChunk, number: usize, wanted: &[u16]) {
     for hz in TONES {
         let share = share(&sound, hz);
         let fits = if wanted.contains(&hz) { share > 0.3 } else { share < 0.01 };
-        assert!(fits, "channel {number}: {share} of the sound has {hz} Hz");
+        assert!(fits, "channel {number}: {share} of the power is at {hz} Hz");
     }
 }
 
@@ -36,7 +36,7 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     recorder.record(KEY, 400, [&[caller], &[agent]]).expect("records");
     talk(&mut phones[..2], 105);
     assert_eq!(engine.totals().legs_mixed, 0);
-    let first = passages.recv_timeout(PATIENCE).expect("a passage");
+    let first = passages.recv_timeout(PATIENCE).expect("first chunk");
     assert_eq!((first.key, first.at), (KEY, 400));
     assert_eq!(first.sound.len(), PASSAGE_BYTES);
     assert_has(&first, 0, &[500]);
@@ -44,13 +44,13 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     // The relay still forwards packets unchanged.
     assert_eq!(phones[0].listen().payload.len(), 160);
     // A third party joins, and the caller leaves.
-    recorder.record(KEY, 0, [&[], &[agent, third]]).expect("goes on");
+    recorder.record(KEY, 0, [&[], &[agent, third]]).expect("changes sources");
     talk(&mut phones, 85);
-    let second = passages.recv_timeout(PATIENCE).expect("the next one");
+    let second = passages.recv_timeout(PATIENCE).expect("second chunk");
     let samples = PASSAGE_BYTES as u64 / 2;
     assert_eq!(second.at, 400 + samples, "without a gap");
     recorder.stop(KEY);
-    let rest = passages.recv_timeout(PATIENCE).expect("the rest");
+    let rest = passages.recv_timeout(PATIENCE).expect("final chunk");
     assert_eq!(rest.at, second.at + samples);
     assert!(rest.sound.len() < PASSAGE_BYTES);
     assert_has(&rest, 1, &[900, 1_300]);

@@ -70,17 +70,17 @@ fn a_held_leg_is_neither_sent_to_nor_heard() {
     a.talk(Codec::Pcmu, 2);
     a.wait_until_received(&engine, 2);
     engine.configure(b.leg, both).expect("resumes");
-    engine.stats(b.leg).expect("carried out");
+    engine.stats(b.leg).expect("applied");
     a.talk(Codec::Pcmu, 3);
     let after = b.listen();
-    assert_eq!(after.payload, vec![3; 160], "what was said during the hold is not heard");
+    assert_eq!(after.payload, vec![3; 160], "audio sent during hold is dropped");
     assert_eq!(after.ssrc, before.ssrc);
     engine.configure(a.leg, LegMedia { receive: false, ..a.media(Codec::Pcmu) }).expect("holds");
-    engine.stats(a.leg).expect("carried out");
+    engine.stats(a.leg).expect("applied");
     a.talk(Codec::Pcmu, 4);
     a.wait_until_received(&engine, 4);
     engine.configure(a.leg, a.media(Codec::Pcmu)).expect("resumes");
-    engine.stats(a.leg).expect("carried out");
+    engine.stats(a.leg).expect("applied");
     a.talk(Codec::Pcmu, 5);
     assert_eq!(b.listen().payload, vec![5; 160]);
 }
@@ -94,13 +94,13 @@ fn packets_that_are_withheld_do_not_look_lost() {
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.talk(Codec::Pcmu, 1);
     let mut last = b.listen();
-    for reason in ["no bridge", "not sent to", "not heard"] {
+    for reason in ["no bridge", "not sent to", "receive disabled"] {
         match reason {
             "no bridge" => engine.unbridge(a.leg),
             "not sent to" => engine.configure(b.leg, LegMedia { send: false, ..of_b }),
             _ => engine.configure(a.leg, LegMedia { receive: false, ..of_a }),
         }
-        .expect("parts them");
+        .expect("interrupts the relay");
         let received = engine.stats(a.leg).expect("open").packets_received;
         for _ in 0..5 {
             a.talk(Codec::Pcmu, 2);
@@ -109,7 +109,7 @@ fn packets_that_are_withheld_do_not_look_lost() {
         engine.configure(a.leg, of_a).expect("resumes");
         engine.configure(b.leg, of_b).expect("resumes");
         engine.bridge(a.leg, b.leg).expect("bridges");
-        engine.stats(a.leg).expect("carried out");
+        engine.stats(a.leg).expect("applied");
         a.talk(Codec::Pcmu, 3);
         let next = b.listen();
         assert_eq!(next.sequence, last.sequence.wrapping_add(1), "{reason}");
@@ -206,7 +206,7 @@ fn digits_are_sent_and_audio_goes_on_behind_them() {
     engine.bridge(a.leg, b.leg).expect("bridges");
     a.talk(Codec::Pcmu, 9);
     let audio = b.listen();
-    let star = Digit::from_char('*').expect("a key");
+    let star = Digit::from_char('*').expect("valid digit");
     engine.send_digit(b.leg, star, 60).expect("sends");
     let packets: Vec<_> = (0..5).map(|_| b.listen()).collect();
     let lengths: Vec<u16> = packets.iter().map(|p| u16::from_be_bytes([p.payload[2], p.payload[3]])).collect();
@@ -244,14 +244,14 @@ fn source_is_learnt_by_five_packets_and_strangers_dropped() {
     engine.bridge(a.leg, b.leg).expect("bridges");
     // The phone's SDP names one address but it sends from another, as behind a NAT.
     engine.configure(a.leg, signalled.media(Codec::Pcmu)).expect("configures");
-    engine.stats(a.leg).expect("carried out");
+    engine.stats(a.leg).expect("applied");
     for byte in 1..=6 {
         a.talk(Codec::Pcmu, byte);
     }
     assert_eq!(b.listen().payload, vec![5; 160]);
     assert_eq!(b.listen().payload, vec![6; 160]);
     b.talk(Codec::Pcmu, 7);
-    assert_eq!(a.listen().payload, vec![7; 160], "we answer to the source");
+    assert_eq!(a.listen().payload, vec![7; 160], "media goes to the latched source");
     let mut stranger = Phone::at(a.leg, a.to);
     for _ in 0..10 {
         stranger.talk(Codec::Pcmu, 66);
@@ -263,7 +263,7 @@ fn source_is_learnt_by_five_packets_and_strangers_dropped() {
     assert_eq!(engine.totals().panics, 0);
     // A new remote restarts latching.
     engine.configure(a.leg, stranger.media(Codec::Pcmu)).expect("configures");
-    engine.stats(a.leg).expect("carried out");
+    engine.stats(a.leg).expect("applied");
     stranger.talk(Codec::Pcmu, 9);
     assert_eq!(b.listen().payload, vec![9; 160]);
     for phone in [&a, &stranger] {
@@ -323,7 +323,7 @@ fn silence_and_its_end_are_reported() {
     loop {
         match events.recv().expect("running") {
             Event::PlayEnded { complete: true, .. } => break,
-            Event::NoAudio { .. } => panic!("a held leg was missed"),
+            Event::NoAudio { .. } => panic!("RTP timeout on a held leg"),
             _ => {}
         }
     }
@@ -383,7 +383,7 @@ fn third_host_neither_hears_nor_is_heard() {
     other.wait_until_received(&engine, 100);
     let deadline = Instant::now() + PATIENCE;
     while engine.stats(victim.leg).expect("open").foreign_dropped < 100 {
-        assert!(Instant::now() < deadline, "packets of a third host are taken");
+        assert!(Instant::now() < deadline, "third-party packets were not dropped");
         std::thread::yield_now();
     }
     for deaf in [&victim, &stranger, &other] {

@@ -12,7 +12,7 @@ use strowger_media::{
 };
 
 fn key(suite: Suite, byte: u8) -> MasterKey {
-    MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("its length")
+    MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("valid key length")
 }
 
 /// A leg's keys, from the engine's side.
@@ -59,12 +59,12 @@ impl Secure {
     /// The next packet as received, and its decrypted payload.
     fn listen(&mut self, wait: Duration) -> Option<(Vec<u8>, Vec<u8>)> {
         let socket = &self.phone.socket;
-        socket.set_read_timeout(Some(wait)).expect("sets");
+        socket.set_read_timeout(Some(wait)).expect("sets the read timeout");
         let mut bytes = [0; 2_000];
         let (length, _) = socket.recv_from(&mut bytes).ok()?;
         let wire = bytes[..length].to_vec();
         let length = self.inbound.unprotect_rtp(&mut bytes[..length]);
-        let length = length.expect("encrypted with the agreed key");
+        let length = length.expect("encrypted with the negotiated key");
         Some((wire, bytes[12..length].to_vec()))
     }
 
@@ -73,7 +73,7 @@ impl Secure {
         let mut sound = Vec::new();
         while let Some((_, payload)) = self.listen(Duration::from_millis(1)) {
             let mut samples = vec![0; payload.len()];
-            PcmuDecoder::new().decode_into(&payload, &mut samples).expect("as many samples as bytes");
+            PcmuDecoder::new().decode_into(&payload, &mut samples).expect("one sample per byte");
             sound.extend(samples);
         }
         sound
@@ -118,7 +118,7 @@ fn encrypted_and_plain_phones_hear_each_other() {
                 report.extend(&wire[8..12]);
                 report.resize(32 + 20, 0);
                 let length = secure.outbound.protect_rtcp(&mut report, 32);
-                secure.phone.bytes(&report[..length.expect("room")]);
+                secure.phone.bytes(&report[..length.expect("fits")]);
             }
         }
         secure.talk(&[7; 160]);
@@ -150,7 +150,7 @@ fn encrypted_sound_is_mixed_recorded_and_played() {
     assert!(has(&caller.heard(), &[TONES[1]]));
     assert!(has(&third.heard(), &[TONES[0], TONES[1]]));
     recorder.stop(recording);
-    let passage = passages.recv_timeout(PATIENCE).expect("a passage");
+    let passage = passages.recv_timeout(PATIENCE).expect("recording chunk");
     for (number, hz) in [(0, TONES[0]), (1, TONES[1])] {
         let channel = passage.sound.iter().skip(number).step_by(2);
         let channel: Vec<i16> = channel.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
@@ -189,7 +189,7 @@ fn no_keystream_is_used_twice() {
             // A duplicate that is still in the socket would be relayed in the clear.
             plain.wait_until_received(&engine, sent);
             engine.configure_with_srtp(leg, media, keys).expect("configures");
-            engine.stats(leg).expect("carried out");
+            engine.stats(leg).expect("applied");
             if keys.is_none() {
                 is_same_stream = false;
                 continue;
@@ -207,14 +207,14 @@ fn no_keystream_is_used_twice() {
                 let (wire, payload) = secure.listen(PATIENCE).expect("a packet");
                 assert_eq!(payload, [byte; 160]);
                 let place = place(&wire);
-                assert!(used.insert(place), "{place:?} comes twice");
+                assert!(used.insert(place), "{place:?} was used twice");
                 streams.insert(place.0);
             }
         }
         engine.stop();
     }
     assert_eq!(used.len(), 3 * 4 * 5);
-    assert_eq!(streams.len(), 3 * 2, "two for each machine");
+    assert_eq!(streams.len(), 3 * 2, "two per node");
 }
 
 #[test]
@@ -257,8 +257,8 @@ fn another_machine_reads_a_long_call_on() {
         let media = secure.phone.media(Codec::Pcmu);
         let keys = Some(keys(Suite::Counter80, 1));
         next.configure_with_srtp(there.leg, media, keys).expect("configures");
-        next.restore_rollovers(there.leg, recalled).expect("carried out");
-        next.stats(there.leg).expect("carried out");
+        next.restore_rollovers(there.leg, recalled).expect("applied");
+        next.stats(there.leg).expect("applied");
         secure.phone.to = there.to;
         secure.talk(&[2; 160]);
         let give_up = Instant::now() + PATIENCE;
@@ -267,7 +267,7 @@ fn another_machine_reads_a_long_call_on() {
             if stats.packets_received + stats.forged_dropped > 0 {
                 break stats;
             }
-            assert!(Instant::now() < give_up, "the packet has not come");
+            assert!(Instant::now() < give_up, "packet not received");
             std::thread::yield_now();
         };
         assert_eq!(stats.packets_received > 0, heard);

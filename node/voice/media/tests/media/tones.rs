@@ -25,7 +25,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
     engine.configure(line.leg, media).expect("configures");
     let phone = Phone::join(&engine, 2, local(2), Codec::Pcma);
     engine.bridge(line.leg, phone.leg).expect("bridges");
-    let star = Digit::from_char('*').expect("a key");
+    let star = Digit::from_char('*').expect("valid digit");
     engine.send_digit(line.leg, star, 100).expect("sends");
     // Five packets of tone, then three of pause.
     let sound: Vec<Rtp> = (0..8).map(|_| line.listen()).collect();
@@ -45,7 +45,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
 
     let without_events = LegMedia { dtmf_payload_type: None, ..phone.media(Codec::Pcma) };
     engine.configure(phone.leg, without_events).expect("configures");
-    engine.stats(phone.leg).expect("carried out");
+    engine.stats(phone.leg).expect("applied");
     repeat(&mut line, &sound);
     assert_eq!(phone.listen().payload, sound[0].payload);
 }
@@ -90,7 +90,7 @@ fn last_key_of_a_number_does_not_reach_the_party_taken_back() {
     assert_eq!(pressed, '#');
     engine.intercept_feature_codes(phone.leg, true).expect("open");
     engine.bridge(phone.leg, other.leg).expect("bridges");
-    engine.stats(phone.leg).expect("carried out");
+    engine.stats(phone.leg).expect("applied");
     end(&mut phone);
     end(&mut phone);
     phone.talk(Codec::Pcma, 8);
@@ -127,5 +127,5 @@ fn keys_that_may_be_a_code_do_not_reach_the_other_party() {
     assert_eq!(keys, ['*', '2']);
     press(&mut other, 10);
     let passed = phone.listen();
-    assert_eq!(passed.payload_type, 101, "the other party dials no codes");
+    assert_eq!(passed.payload_type, 101, "feature codes are disabled for the peer");
 }

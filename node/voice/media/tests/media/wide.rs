@@ -17,14 +17,14 @@ fn packets(hz: f64, codec: Codec) -> Vec<Vec<u8>> {
     let (rate, mut encoder): (u32, Box<dyn Encoder>) = match codec {
         Codec::G722 => (16_000, Box::new(G722Encoder::new())),
         Codec::Pcmu | Codec::Pcma => (8_000, Box::new(PcmuEncoder::new())),
-        Codec::Opus => panic!("it has tests of its own"),
+        Codec::Opus => panic!("Opus is tested separately"),
     };
     let sample = |n: usize| (TAU * hz * n as f64 / f64::from(rate)).sin() * 8_000.0;
     let length = rate as usize / 50;
     let sound: Vec<i16> = (0..PACKETS * length).map(|n| sample(n) as i16).collect();
     let encode = |frame: &[i16]| {
         let mut bytes = vec![0; 400];
-        let written = encoder.encode_into(frame, &mut bytes).expect("has room");
+        let written = encoder.encode_into(frame, &mut bytes).expect("fits");
         bytes.truncate(written);
         bytes
     };
@@ -51,7 +51,7 @@ fn heard(phone: &Phone, hz: f64, codec: Codec) -> f64 {
     let (rate, mut decoder): (u32, Box<dyn Decoder>) = match codec {
         Codec::G722 => (16_000, Box::new(G722Decoder::new())),
         Codec::Pcmu | Codec::Pcma => (8_000, Box::new(PcmuDecoder::new())),
-        Codec::Opus => panic!("it has tests of its own"),
+        Codec::Opus => panic!("Opus is tested separately"),
     };
     let length = rate as usize / 50;
     let mut sound = Vec::new();
@@ -59,7 +59,7 @@ fn heard(phone: &Phone, hz: f64, codec: Codec) -> f64 {
         assert_eq!(packet.payload_type, codec.payload_type());
         assert_eq!(packet.payload.len(), 160);
         let mut samples = vec![0; 400];
-        let count = decoder.decode_into(&packet.payload, &mut samples).expect("has room");
+        let count = decoder.decode_into(&packet.payload, &mut samples).expect("fits");
         sound.extend_from_slice(&samples[..count]);
         if sound.len() >= PACKETS * length {
             break;
@@ -119,9 +119,9 @@ fn music_mixes_and_recordings_work_with_g722() {
     let music = Tone::Sine(900).clip();
     engine.hold_music(wide.leg, music).expect("plays");
     let share = heard(&wide, 900.0, Codec::G722);
-    assert!(share > 0.98, "{share} of it is the music");
+    assert!(share > 0.98, "music is {share} of the power");
     engine.stop_playing(wide.leg).expect("stops");
-    engine.stats(wide.leg).expect("carried out");
+    engine.stats(wide.leg).expect("applied");
     while wide.listen_for(Duration::from_millis(5)).is_some() {}
 
     let (recorder, passages) = Recorder::start(&engine).expect("starts");
@@ -136,7 +136,7 @@ fn music_mixes_and_recordings_work_with_g722() {
     recorder.stop(key);
     let shares = [heard(&narrow, 700.0, Codec::Pcmu), heard(&wide, 1_100.0, Codec::G722)];
     assert!(shares.iter().all(|share| *share > 0.95), "{shares:?}");
-    let passage = passages.recv().expect("a passage");
+    let passage = passages.recv().expect("recording chunk");
     let loudest = |channel: usize| {
         let bytes = passage.sound.iter().skip(channel).step_by(2);
         let samples = bytes.map(|byte| RecordingChunk::decode_sample(*byte).unsigned_abs());

@@ -10,12 +10,12 @@ const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 8));
 fn challenged(verifier: &Verifier, algorithm: Algorithm, now: SystemTime) -> ClientChallenge {
     let challenge = Challenge { realm: "demo.invalid".to_owned(), algorithms: vec![algorithm] };
     let values = challenge.header_values(verifier, PHONE, now, false);
-    ClientChallenge::parse(&values[0]).expect("our own challenge")
+    ClientChallenge::parse(&values[0]).expect("valid challenge")
 }
 
 fn answer_to(seen: &ClientChallenge, password: &str) -> DigestResponse {
     let value = authorize(seen, "1001", password, "REGISTER", "sip:demo.invalid");
-    DigestResponse::parse(&value).expect("our own answer")
+    DigestResponse::parse(&value).expect("valid digest response")
 }
 
 fn answer(verifier: &Verifier, algorithm: Algorithm, password: &str, now: SystemTime) -> DigestResponse {
@@ -123,7 +123,7 @@ fn answer_is_valid_only_for_its_verifier_and_source() {
     let one = answer(&here, Algorithm::Md5, "secret", now);
     assert_eq!(verdict(&elsewhere, &one, now), DigestVerdict::Stale);
     assert_eq!(verdict_from(&here, &one, OTHER, now), DigestVerdict::Stale);
-    let mapped = "::ffff:192.0.2.7".parse().expect("an address");
+    let mapped = "::ffff:192.0.2.7".parse().expect("valid address");
     assert_eq!(verdict_from(&here, &one, mapped, now), DigestVerdict::Good);
     // Another node does not check the password at all, so it cannot be used as an oracle.
     let guess = answer(&here, Algorithm::Md5, "guess", now);
@@ -201,7 +201,7 @@ fn a_nonce_is_forgotten_once_it_is_too_old_to_be_taken() {
         assert_eq!(used.counts.len(), used.order.len());
     }
     let oldest = Stamp { made_s: 9 * age, chance: 0 };
-    assert!(!used.take(oldest, Count::Of(1), 10 * age - 1), "it may still be used");
+    assert!(!used.take(oldest, Count::Of(1), 10 * age - 1), "an unexpired nonce must still be tracked");
 }
 
 #[test]
@@ -224,8 +224,8 @@ fn the_uri_of_an_answer_names_what_the_request_names() {
     let ours = |host: &str| matches!(host, "demo.invalid" | "127.0.0.1" | "127.0.0.2");
     let named = |uri: &str, target: &str| {
         let value = format!("Digest username=\"a\", realm=\"r\", nonce=\"n\", uri=\"{uri}\", response=\"x\"");
-        let target = Uri::parse(target).expect("a URI");
-        DigestResponse::parse(&value).expect("an answer").matches_uri(&target, ours)
+        let target = Uri::parse(target).expect("valid URI");
+        DigestResponse::parse(&value).expect("valid digest response").matches_uri(&target, ours)
     };
     for (uri, target) in [
         ("sip:4008@127.0.0.1", "sip:4008@127.0.0.1"),

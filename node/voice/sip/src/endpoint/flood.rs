@@ -178,7 +178,7 @@ mod tests {
         Call-ID: one\r\nCSeq: 1 INVITE\r\nMax-Forwards: 70\r\nContent-Length: 0\r\n\r\n";
 
     fn refusal(text: &str) -> Option<(TransactionKey, Bytes)> {
-        let source = "192.0.2.9:6000".parse().expect("an address");
+        let source = "192.0.2.9:6000".parse().expect("valid address");
         let head = Head::read(text.as_bytes()).filter(Head::is_new)?;
         let via = TopVia::read(head.via, source)?;
         let key = TransactionKey::for_invite(via.branch, via.sent_by)?;
@@ -206,7 +206,7 @@ mod tests {
             assert_eq!(headers.list(&HeaderName::Via).len(), 2);
             assert_eq!(headers.cseq(), invite.headers.cseq());
             assert!(headers.get(&HeaderName::RetryAfter).is_some());
-            let via = headers.via().expect("it has one");
+            let via = headers.via().expect("Via header");
             let port = text.contains("rport").then_some(Some("6000"));
             assert_eq!((via.branch(), via.param("rport")), (Some("z9hG4bKa"), port));
         }

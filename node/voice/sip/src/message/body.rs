@@ -241,7 +241,7 @@ mod tests {
             format!("{isup}{sdp}"),
             format!("{isup}{sdp}--b--").replace("\r\n", "\n"),
         ] {
-            let found = mixed(kind, &body).expect("understood").expect("found");
+            let found = mixed(kind, &body).expect("supported body").expect("found");
             assert_eq!(found.trim_end().replace("\r\n", "\n"), SDP.replace("\r\n", "\n"));
         }
         assert_eq!(mixed(kind, &format!("{isup}--b--")), Ok(None));

@@ -78,9 +78,9 @@ mod tests {
         for value in ["", "a", "a;to-tag=1", ";to-tag=1;from-tag=2", "a;to-tag;from-tag=2"] {
             assert_eq!(Replaces::parse(value), None, "{value}");
         }
-        let uri = Uri::parse("sip:h?Replaces=a").expect("an address");
+        let uri = Uri::parse("sip:h?Replaces=a").expect("valid URI");
         assert!(Replaces::from_uri(&uri).is_err());
-        let uri = Uri::parse("sip:1003@h").expect("an address");
+        let uri = Uri::parse("sip:1003@h").expect("valid URI");
         assert_eq!(Replaces::from_uri(&uri), Ok(None));
     }
 }

@@ -11,7 +11,7 @@ fn seconds(time: u64) -> Duration {
 
 fn account() -> Account {
     Account {
-        registrar: Uri::parse("sip:carrier.example:5070").expect("a URI"),
+        registrar: Uri::parse("sip:carrier.example:5070").expect("valid URI"),
         user: "4930555010".to_owned(),
         credentials: Credentials {
             user: "co1".to_owned(),
@@ -19,7 +19,7 @@ fn account() -> Account {
             realms: vec!["carrier.example".to_owned()],
         },
         learns_realm: true,
-        contact: Uri::parse(CONTACT).expect("a URI"),
+        contact: Uri::parse(CONTACT).expect("valid URI"),
         call_id: "one".to_owned(),
         expires_s: 300,
     }
@@ -41,14 +41,14 @@ impl Bench {
     /// Advances the clock to the next request and returns it.
     fn request(&mut self) -> Request {
         for _ in 0..2 {
-            let due = self.registrant.due().expect("something is to be done");
+            let due = self.registrant.due().expect("a request is scheduled");
             self.now = self.now.max(due);
             self.number += 1;
             if let Some(request) = self.registrant.next_request(self.now, self.number) {
                 return request;
             }
         }
-        panic!("due and not ready");
+        panic!("no request although one is due");
     }
 
     /// Responds to the next request, and returns the delay until the next deadline.
@@ -129,8 +129,8 @@ fn pauses_grow_and_are_bounded() {
     let later = [(HeaderName::RetryAfter, "900")];
     assert_eq!(bench.answer(503, &later), seconds(300));
     assert_eq!(bench.answer(200, &[]), seconds(150));
-    assert_eq!(bench.silence(), seconds(10), "a success forgets failures");
-    assert!(bench.is_registered(), "the registrar still knows us");
+    assert_eq!(bench.silence(), seconds(10), "success resets the backoff");
+    assert!(bench.is_registered(), "the binding has not expired");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn a_registration_lasts_until_the_registrar_forgets_it() {
     assert_eq!(bench.pause(), seconds(20), "after 50, 10 and 20 s");
     bench.silence();
     assert!(bench.is_registered());
-    assert_eq!(bench.pause(), seconds(20), "then it is forgotten");
+    assert_eq!(bench.pause(), seconds(20), "the binding expires next");
     bench.silence();
     assert!(!bench.is_registered());
 }
@@ -157,7 +157,7 @@ fn another_address_of_the_registrar_is_asked_at_once() {
     assert_eq!(bench.pause(), seconds(0));
     let second = bench.request();
     let number = |request: &Request| request.headers.cseq_number();
-    assert!(number(&second) > number(&first), "it may have arrived all the same");
+    assert!(number(&second) > number(&first), "the first request may have arrived");
     let nonce = second.headers.get(&HeaderName::Authorization);
     assert_eq!(nonce, None, "the other address would refuse the nonce");
     assert!(!bench.registrant.state().is_failing);
@@ -203,9 +203,9 @@ fn another_contact_is_named_from_the_next_request_on() {
     let mut bench = Bench::new();
     bench.answer(200, &[]);
     let outside = "sip:line@203.0.113.5:5061";
-    let at = |contact| Uri::parse(contact).expect("a URI");
+    let at = |contact| Uri::parse(contact).expect("valid URI");
     bench.registrant.set_contact(at(outside));
-    assert_eq!(bench.pause(), seconds(150), "the old one lasts until then");
+    assert_eq!(bench.pause(), seconds(150), "the old binding is valid until the refresh");
     let listed = format!("<{CONTACT}>;expires=150, <{outside}>;expires=300");
     let contact = (HeaderName::Contact, listed.as_str());
     assert_eq!(bench.answer(200, &[contact]), seconds(0));

@@ -41,7 +41,7 @@ fn chromium() -> String {
 /// A Firefox offer, which has the fingerprint at session level.
 fn firefox() -> String {
     let text = chromium().replace("0.0.0.0", "192.0.2.9");
-    let (common, own) = text.split_once("m=audio").expect("a section");
+    let (common, own) = text.split_once("m=audio").expect("audio section");
     let hash = format!("a=fingerprint:sha-256 {HASH}\r\n");
     format!("{common}{hash}m=audio{}", own.replace(&hash, ""))
 }
@@ -65,7 +65,7 @@ fn local() -> LocalMedia {
 #[test]
 fn offer_of_a_browser_is_answered_as_it_needs() {
     for offer in [chromium(), firefox()] {
-        let answered = answer(&offer, &local()).expect("fits");
+        let answered = answer(&offer, &local()).expect("negotiation succeeds");
         let sdp = &answered.sdp;
         for line in [
             "a=group:BUNDLE 0",
@@ -82,9 +82,9 @@ fn offer_of_a_browser_is_answered_as_it_needs() {
         ] {
             assert!(sdp.contains(&format!("{line}\r\n")), "{line}\n{sdp}");
         }
-        let (common, _) = sdp.split_once("m=audio").expect("a section");
-        assert!(common.contains("a=ice-lite"), "it is said once for all");
-        let theirs = answered.web.expect("a browser").theirs;
+        let (common, _) = sdp.split_once("m=audio").expect("audio section");
+        assert!(common.contains("a=ice-lite"), "ice-lite is a session-level attribute");
+        let theirs = answered.web.expect("WebRTC session").theirs;
         assert_eq!((&*theirs.name, &*theirs.password), ("Vx+7", PASSWORD));
         assert_eq!(theirs.fingerprint.map(|hash| hash[..2] == [0x12, 0xdf]), Some(true));
         // The address comes from ICE, and an all-zero address does not mean hold.
@@ -101,27 +101,27 @@ fn browser_answers_our_offer_and_offers_go_on() {
     assert!(first.contains("a=setup:actpass\r\n") && first.contains("a=mid:0\r\n"));
     let theirs = chromium().replace("actpass", "active");
     ours.previous = Some(first.clone());
-    let agreed = accept_answer(&theirs, &ours).expect("fits");
+    let agreed = accept_answer(&theirs, &ours).expect("negotiation succeeds");
     assert_eq!((agreed.codec, agreed.payload_type), (Codec::Opus, 111));
     assert_eq!(agreed.web.map(|web| web.ours), ours.web);
 
     // Another node recovers our attributes from our last SDP.
-    let read = parse_webrtc(&first).expect("ours");
-    assert!(read.has_same_ice_credentials(ours.web.as_ref().expect("ours")));
+    let read = parse_webrtc(&first).expect("our SDP parses");
+    assert!(read.has_same_ice_credentials(ours.web.as_ref().expect("local WebRTC attributes")));
     ours.web = Some(read);
     assert_eq!(offer(&ours), first, "nothing has changed");
 
     // The browser puts the call on hold, with a different `mid`.
     let hold = chromium().replace("a=mid:0", "a=mid:audio");
     let hold = hold.replace("sendrecv", "sendonly");
-    let held = answer(&hold, &ours).expect("fits");
+    let held = answer(&hold, &ours).expect("negotiation succeeds");
     assert!(held.sdp.contains("a=mid:audio\r\n") && held.sdp.contains("BUNDLE audio\r\n"));
     assert!(held.sdp.contains("a=recvonly\r\n"), "{}", held.sdp);
 }
 
 #[test]
 fn session_with_a_browser_is_the_same_until_way_or_key_change() {
-    let agreed = |offer: &str| answer(offer, &local()).expect("fits").web.expect("both");
+    let agreed = |offer: &str| answer(offer, &local()).expect("negotiation succeeds").web.expect("WebRTC session");
     let before = agreed(&chromium());
     for (from, to, is_same) in [
         ("sendrecv", "sendonly", true),
@@ -168,7 +168,7 @@ fn browser_needs_no_keys_in_messages_on_any_line() {
     {
         assert_eq!(check_srtp_policy(&chromium(), &protection), Ok(()));
         let mut ours = LocalMedia { protection, ..local() };
-        let answered = answer(&chromium(), &ours).expect("fits");
+        let answered = answer(&chromium(), &ours).expect("negotiation succeeds");
         assert!(!answered.sdp.contains("a=crypto"), "{}", answered.sdp);
         assert!(answered.web.is_some() && answered.srtp.is_none());
 
@@ -176,7 +176,7 @@ fn browser_needs_no_keys_in_messages_on_any_line() {
         assert!(!first.contains("a=crypto"), "{first}");
         ours.previous = Some(first);
         let agreed = accept_answer(&chromium().replace("actpass", "active"), &ours);
-        let agreed = agreed.expect("fits");
+        let agreed = agreed.expect("negotiation succeeds");
         assert!(agreed.web.is_some() && agreed.srtp.is_none());
     }
 }

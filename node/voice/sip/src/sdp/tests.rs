@@ -23,7 +23,7 @@ fn local() -> LocalMedia {
 
 #[test]
 fn an_answer_picks_our_codec_and_their_event_type() {
-    let answered = answer(OFFER, &local()).expect("fits");
+    let answered = answer(OFFER, &local()).expect("negotiation succeeds");
     assert_eq!((answered.codec, answered.payload_type), (Codec::Pcmu, 0));
     assert_eq!(answered.telephone_event, Some(96));
     assert_eq!(answered.remote, Some("192.0.2.1:4000".parse().expect("valid")));
@@ -49,12 +49,12 @@ fn each_side_has_its_own_number_for_telephone_events() {
     ] {
         let theirs = with(formats, maps);
         // The peer offers: we answer with the same payload type.
-        let answered = answer(&theirs, &local()).expect("fits");
+        let answered = answer(&theirs, &local()).expect("negotiation succeeds");
         let both = (answered.telephone_event, answered.own_telephone_event);
         assert_eq!(both, (expected, expected), "{formats}");
         // We offer 101, and the peer answers with its own payload type.
         let offered = LocalMedia { previous: Some(offer(&local())), ..local() };
-        let accepted = accept_answer(&theirs, &offered).expect("fits");
+        let accepted = accept_answer(&theirs, &offered).expect("negotiation succeeds");
         let both = (accepted.telephone_event, accepted.own_telephone_event);
         assert_eq!(both, (expected, Some(101)), "{formats}");
         // Our next offer keeps the negotiated payload type.
@@ -70,13 +70,13 @@ fn only_the_wanted_codecs_are_offered_and_accepted() {
     let only = LocalMedia { codecs: vec![Codec::Pcma], events: false, ..local() };
     let ours = offer(&only);
     assert!(ours.contains("m=audio 20000 RTP/AVP 8\r\n"), "{ours}");
-    let answered = answer(OFFER, &only).expect("fits");
+    let answered = answer(OFFER, &only).expect("negotiation succeeds");
     let agreed = (answered.codec, answered.telephone_event);
     assert_eq!(agreed, (Codec::Pcma, None));
     assert!(!answered.sdp.contains("telephone-event"));
     // An answer may list more codecs than were offered.
     let accepted = accept_answer(&OFFER.replace("AVP 8 0", "AVP 0 8"), &only);
-    let accepted = accepted.expect("fits");
+    let accepted = accepted.expect("negotiation succeeds");
     assert_eq!((accepted.codec, accepted.payload_type), (Codec::Pcma, 8));
     assert_eq!(accepted.telephone_event, None);
     let other = OFFER.replace("AVP 8 0", "AVP 0");
@@ -96,10 +96,10 @@ fn g722_is_offered_and_accepted_with_a_clock_of_8000() {
         [("8 9", "", 9), ("9 8", "a=rtpmap:9 G722/8000\r\n", 9), ("8 98", "a=rtpmap:98 g722/8000\r\n", 98)]
     {
         let theirs = OFFER.replace("AVP 8 0", &format!("AVP {formats}")) + map;
-        let answered = answer(&theirs, &wide).expect("fits");
+        let answered = answer(&theirs, &wide).expect("negotiation succeeds");
         let agreed = (answered.codec, answered.payload_type);
         assert_eq!(agreed, (Codec::G722, number), "{formats}");
-        let narrow = answer(&theirs, &local()).expect("fits");
+        let narrow = answer(&theirs, &local()).expect("negotiation succeeds");
         assert_eq!(narrow.codec, Codec::Pcma, "{formats}");
     }
 }
@@ -124,11 +124,11 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
     ] {
         let theirs = OFFER.replace("AVP 8 0 96", &format!("AVP {number} 8 97"));
         let theirs = format!("{theirs}a=rtpmap:{number} OPUS/48000/2\r\na=rtpmap:{map}\r\n");
-        let answered = answer(&theirs, &full).expect("fits");
+        let answered = answer(&theirs, &full).expect("negotiation succeeds");
         let agreed = (answered.codec, answered.payload_type);
         assert_eq!(agreed, (Codec::Opus, number), "{map}");
         assert_eq!((answered.telephone_event, answered.event_rate), event);
-        let accepted = accept_answer(&theirs, &offered).expect("fits");
+        let accepted = accept_answer(&theirs, &offered).expect("negotiation succeeds");
         let types = (accepted.payload_type, accepted.own_payload_type);
         assert_eq!(types, (number, 107), "{map}");
         assert_eq!((accepted.telephone_event, accepted.event_rate), event);
@@ -138,7 +138,7 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
         assert!(next.contains(&format!("RTP/AVP {again}\r\n")), "{next}");
     }
     let narrow = answer(&OFFER.replace("a=ptime", "a=rtpmap:8 opus/8000\r\na=ptime"), &full);
-    assert_eq!(narrow.expect("fits").codec, Codec::Pcmu, "no Opus has that rate");
+    assert_eq!(narrow.expect("negotiation succeeds").codec, Codec::Pcmu, "Opus with that clock rate is invalid");
 }
 
 #[test]
@@ -150,18 +150,18 @@ fn directions_are_answered_with_their_mirror() {
         ("a=inactive", Direction::Inactive),
     ] {
         let offer = format!("{OFFER}{line}\r\n");
-        assert_eq!(answer(&offer, &local()).expect("fits").direction, expected, "{line}");
+        assert_eq!(answer(&offer, &local()).expect("negotiation succeeds").direction, expected, "{line}");
     }
     let hold = OFFER.replace("c=IN IP4 192.0.2.1", "c=IN IP4 0.0.0.0");
-    let held = answer(&hold, &local()).expect("fits");
+    let held = answer(&hold, &local()).expect("negotiation succeeds");
     assert_eq!((held.direction, held.remote), (Direction::RecvOnly, None));
 }
 
 #[test]
 fn further_media_are_refused_in_place() {
     let offer = OFFER.replace("m=audio", "m=video 5000 RTP/AVP 31\r\nm=audio") + "m=image 6000 udptl t38\r\n";
-    let answered = answer(&offer, &local()).expect("fits");
-    let sdp = parse(&answered.sdp).expect("ours");
+    let answered = answer(&offer, &local()).expect("negotiation succeeds");
+    let sdp = parse(&answered.sdp).expect("our SDP parses");
     let ports: Vec<_> = sdp.media.iter().map(|m| (m.kind.as_str(), m.port)).collect();
     assert_eq!(ports, [("video", 0), ("audio", 20_000), ("image", 0)]);
 }
@@ -234,7 +234,7 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
         let fax = offer.fax().and_then(|media| media.fax.clone());
         assert_eq!(fax, Some(expected), "{attributes:?}");
         // It round-trips.
-        let again = parse(&offer.to_string()).expect("ours");
+        let again = parse(&offer.to_string()).expect("our SDP parses");
         assert_eq!(again.fax(), offer.fax(), "{attributes:?}");
     }
 }
@@ -251,8 +251,8 @@ fn fax_is_answered_only_when_the_other_side_has_it() {
         (beside("m=audio 4000 RTP/AVP 0"), &[("audio", 20_000), ("image", 0)]),
     ] {
         let offer = fax_offer(&sections, &[]);
-        let answered = answer(&offer, &with_fax).expect("fits");
-        let sdp = parse(&answered.sdp).expect("ours");
+        let answered = answer(&offer, &with_fax).expect("negotiation succeeds");
+        let sdp = parse(&answered.sdp).expect("our SDP parses");
         let found = sdp.media.iter().map(|m| (m.kind.as_str(), m.port));
         assert_eq!(found.collect::<Vec<_>>(), ports, "{sections}");
         let has_fax = ports.last() == Some(&("image", 20_000));
@@ -282,8 +282,8 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
     assert!(fax.contains("o=strowger 77 2 "), "{fax}");
     let theirs = T38Params { datagram: Some(72), ..terms() };
     let there = LocalMedia { fax: Some(theirs.clone()), port: 30_000, ..local() };
-    let answered = answer(&fax, &there).expect("fits");
-    let agreed = accept_answer(&answered.sdp, &with_fax).expect("fits");
+    let answered = answer(&fax, &there).expect("negotiation succeeds");
+    let agreed = accept_answer(&answered.sdp, &with_fax).expect("negotiation succeeds");
     assert_eq!(agreed.fax, Some(theirs));
     assert_eq!(agreed.remote.map(|remote| remote.port()), Some(30_000));
     for refused in ["m=image 0 udptl t38", "m=audio 4000 RTP/AVP 0"] {
@@ -306,11 +306,11 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
 fn peer_with_sections_for_sound_and_fax_keeps_both() {
     let with_fax = LocalMedia { fax: Some(terms()), ..local() };
     let theirs = fax_offer("m=audio 0 RTP/AVP 0\r\nm=image 4100 udptl t38", &[]);
-    let mut last = answer(&theirs, &with_fax).expect("fits").sdp;
+    let mut last = answer(&theirs, &with_fax).expect("negotiation succeeds").sdp;
     for (ours, ports) in [(local(), [("audio", 20_000), ("image", 0)]), (with_fax, [("audio", 0), ("image", 20_000)])] {
         let ours = LocalMedia { previous: Some(last), ..ours };
         last = offer(&ours);
-        let sdp = parse(&last).expect("ours");
+        let sdp = parse(&last).expect("our SDP parses");
         let found = sdp.media.iter().map(|m| (m.kind.as_str(), m.port));
         assert_eq!(found.collect::<Vec<_>>(), ports, "{last}");
     }
@@ -338,7 +338,7 @@ fn the_version_rises_only_on_a_change() {
     assert_eq!(offer(&local), first);
     local.direction = Direction::SendOnly;
     let held = offer(&local);
-    assert_eq!(parse(&held).expect("ours").origin.version, 2);
+    assert_eq!(parse(&held).expect("our SDP parses").origin.version, 2);
     local.previous = Some(held.clone());
     assert_eq!(offer(&local), held);
 }
@@ -347,8 +347,8 @@ fn the_version_rises_only_on_a_change() {
 fn our_offer_is_understood_by_our_answer_and_back() {
     let ours = local();
     let theirs = LocalMedia { codecs: vec![Codec::Pcma], port: 30_000, ..local() };
-    let answered = answer(&offer(&ours), &theirs).expect("fits");
-    let agreed = accept_answer(&answered.sdp, &ours).expect("fits");
+    let answered = answer(&offer(&ours), &theirs).expect("negotiation succeeds");
+    let agreed = accept_answer(&answered.sdp, &ours).expect("negotiation succeeds");
     assert_eq!((agreed.codec, agreed.payload_type), (Codec::Pcma, 8));
     assert_eq!(agreed.remote.map(|r| r.port()), Some(30_000));
     assert_eq!(agreed.telephone_event, Some(101));
@@ -365,6 +365,6 @@ fn faults_name_their_line() {
         ("v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio 1 RTP/AVP 0\r\na=rtpmap:0\r\n", 5),
         ("v=0\r\no=- 1 1 IN IP4 a\r\ns=-\r\nm=audio 1 RTP/AVP 0\r\n", 4),
     ] {
-        assert_eq!(parse(text).expect_err("broken").line, line, "{text:?}");
+        assert_eq!(parse(text).expect_err("malformed SDP").line, line, "{text:?}");
     }
 }

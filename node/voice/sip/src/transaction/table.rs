@@ -450,7 +450,7 @@ mod tests {
                     From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>\r\nCall-ID: x\r\nCSeq: 1 INVITE\r\n\
                     Contact: <sip:a@10.0.0.1>\r\nMax-Forwards: 70\r\n\r\n";
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
-            panic!("no request: {text}");
+            panic!("not a request: {text}");
         };
         let (table, wire) = (TransactionTable::new(Intervals::default()), Void::default());
         let key = TransactionKey::for_client("z9hG4bKx", &request.method);
@@ -476,7 +476,7 @@ mod tests {
                     From: <sip:a@b>;tag=1\r\nTo: <sip:a@b>;tag=2\r\nCall-ID: x\r\nCSeq: 1 BYE\r\n\
                     Max-Forwards: 70\r\n\r\n";
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
-            panic!("no request: {text}");
+            panic!("not a request: {text}");
         };
         let (table, request) = (TransactionTable::new(Intervals::default()), Arc::new(request));
         let is_taken = |last: u8, number: usize| {

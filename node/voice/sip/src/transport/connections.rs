@@ -210,13 +210,13 @@ mod tests {
     #[test]
     fn new_connection_replaces_one_of_the_largest_source() {
         let (mut table, now) = (ConnectionTable::new(100), Instant::now());
-        let phone = connect(&mut table, 1, 1, now).expect("room");
+        let phone = connect(&mut table, 1, 1, now).expect("free slot");
         for at in 0..1_000_u16 {
-            let last = 2 + u8::try_from(at % 5).expect("small");
-            connect(&mut table, last, 1_000 + at, now).expect("room");
+            let last = 2 + u8::try_from(at % 5).expect("fits in u8");
+            connect(&mut table, last, 1_000 + at, now).expect("free slot");
         }
         assert!(table.by_id.len() <= 100);
-        assert!(table.by_id.contains_key(&phone), "its only connection");
+        assert!(table.by_id.contains_key(&phone), "the phone's only connection survives");
         assert!(connect(&mut table, 9, 1, now).is_some());
     }
 
@@ -229,7 +229,7 @@ mod tests {
             table.keep_open(*id, now, hour);
         }
         assert_eq!(ids.len(), 40);
-        assert!(connect(&mut table, 9, 1, now).is_none(), "all are needed");
+        assert!(connect(&mut table, 9, 1, now).is_none(), "all connections are in use");
         assert!(connect(&mut table, 9, 1, now + hour).is_some());
     }
 
@@ -239,8 +239,8 @@ mod tests {
         let proofs = [PeerVerification::None, PeerVerification::Unasked, PeerVerification::Asked(Vec::new())];
         let mut ids = Vec::new();
         for (port, proof) in (1..).zip(proofs) {
-            let id = connect(&mut table, 1, port, now).expect("room");
-            table.by_id.get_mut(&id).expect("it is there").proof = proof;
+            let id = connect(&mut table, 1, port, now).expect("free slot");
+            table.by_id.get_mut(&id).expect("connection exists").proof = proof;
             ids.push(id);
         }
         let peer = SocketAddr::from(([10, 0, 0, 1], 2));
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn an_idle_connection_is_closed_soon_and_a_trunk_s_is_not() {
         let (mut table, now) = (ConnectionTable::new(40), Instant::now());
-        let [idle, registered, trunk] = [1, 2, 3].map(|last| connect(&mut table, last, 1, now).expect("room"));
+        let [idle, registered, trunk] = [1, 2, 3].map(|last| connect(&mut table, last, 1, now).expect("free slot"));
         table.keep_open(registered, now, Duration::from_secs(600));
         let is_trunk = |ip: IpAddr| ip.to_string() == "10.0.0.3";
         table.sweep(now + limits::CONNECTION_UNNEEDED_MAX / 2, is_trunk);

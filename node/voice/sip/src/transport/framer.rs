@@ -96,7 +96,7 @@ mod tests {
     const ONE: &[u8] = b"OPTIONS sip:a SIP/2.0\r\nContent-Length: 4\r\n\r\nbody";
 
     fn frames(framer: &mut Framer) -> Vec<Frame> {
-        std::iter::from_fn(|| framer.next_frame().expect("frames")).collect()
+        std::iter::from_fn(|| framer.next_frame().expect("valid framing")).collect()
     }
 
     #[test]
@@ -112,7 +112,7 @@ mod tests {
                 framer.push(part);
                 out.extend(frames(&mut framer));
             }
-            assert_eq!(out.len(), 2, "cut every {cut}");
+            assert_eq!(out.len(), 2, "chunk size {cut}");
             assert!(out.iter().all(|f| *f == Frame::Message(ONE.to_vec())));
             assert!(!framer.is_partial());
         }

@@ -457,7 +457,7 @@ mod tests {
             assert_eq!(taken(&guard, from(1, 5060), now, method, 1), 1, "{method}");
         }
         let flood = taken(&guard, from(1, 5060), now, "BYE", 500);
-        assert!(flood < 200, "{flood} is no limit");
+        assert!(flood < 200, "{flood} BYEs admitted, so there is no limit");
     }
 
     #[test]

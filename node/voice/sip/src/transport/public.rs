@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn far_ends_outside_know_us_by_the_router() {
-        let network = |text: &str| Network::parse(text).expect("a network");
+        let network = |text: &str| Network::parse(text).expect("valid network");
         let public = PublicAddress {
             address: IpAddr::from([203, 0, 113, 5]),
             inside: vec![network("192.168.0.0/16"), network("fc00::/7")],
@@ -56,7 +56,7 @@ mod tests {
             ("198.51.100.7", 12, "192.168.1.12:5060"),
         ] {
             let ours = SocketAddr::from(([192, 168, 1, ours], 5_060));
-            let found = public.advertised_address(host.parse().expect("an address"), ours);
+            let found = public.advertised_address(host.parse().expect("valid address"), ours);
             assert_eq!(found.to_string(), seen, "{host} {ours}");
         }
     }

@@ -54,10 +54,10 @@ mod tests {
         });
         let handshakes: Vec<_> = handshakes.collect();
         let call = tokio::spawn(async move { done.load(Ordering::Relaxed) });
-        let before = call.await.expect("it runs");
-        assert!(before < 100, "{before} came first");
+        let before = call.await.expect("task completes");
+        assert!(before < 100, "{before} handshakes ran first");
         for one in handshakes {
-            one.await.expect("each gets its turn");
+            one.await.expect("handshake completes");
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Browsers send an Origin header, and origins that are not allowed are refused. Non-browser clients send none, and
 //! authenticate like any phone.
-#![allow(clippy::result_large_err, reason = "the crate for WebSocket wants the whole answer of a refusal")]
+#![allow(clippy::result_large_err, reason = "the WebSocket crate requires the full HTTP response as the error")]
 
 use super::tcp::{admit_message, remove_connection, run, send};
 use super::{Flow, Transport, TransportHandler};

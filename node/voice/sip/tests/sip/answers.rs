@@ -28,7 +28,7 @@ async fn answer_of(responses: &[(u16, &str, Option<u32>)]) -> Option<String> {
     };
     leg.ack(None).unwrap();
     script.request("ACK").await;
-    assert_eq!(leg.dialog().unwrap().remote_sdp, answer, "an heir knows it");
+    assert_eq!(leg.dialog().unwrap().remote_sdp, answer, "the answer is in the checkpoint");
     answer
 }
 

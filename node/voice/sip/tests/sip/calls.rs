@@ -136,7 +136,7 @@ async fn invite_without_offer_gets_it_in_the_200() {
     let callee = invite.accept(next_token(), sink).unwrap();
     callee.answer(sdp(1)).unwrap();
     let LegEvent::Answered { sdp: offer, .. } = at_caller.next().await else {
-        panic!("answered");
+        panic!("expected Answered");
     };
     assert_eq!(offer, Some(sdp(1)));
     caller.ack(Some(sdp(2))).unwrap();
@@ -442,7 +442,7 @@ async fn a_quiet_node_sends_nothing_but_answers_bye() {
     invite.reject(&refusal);
     match at_late.next().await {
         LegEvent::Failed { status, retry_after_s, .. } => assert_eq!((status, retry_after_s), (503, Some(1))),
-        other => panic!("new work shall hear that it may try elsewhere: {other:?}"),
+        other => panic!("expected a 503 with Retry-After: {other:?}"),
     }
 }
 

@@ -193,7 +193,7 @@ pub fn events() -> (LegSink, Events) {
 
 impl Events {
     pub async fn next(&mut self) -> LegEvent {
-        timeout(PATIENCE, self.0.recv()).await.expect("an event in time").unwrap().1
+        timeout(PATIENCE, self.0.recv()).await.expect("timed out waiting for a leg event").unwrap().1
     }
 
     pub fn try_next(&mut self) -> Option<LegEvent> {
@@ -217,7 +217,7 @@ impl Script {
 
     pub async fn next(&self) -> (Message, SocketAddr) {
         let mut buffer = vec![0; 65_535];
-        let (length, from) = timeout(PATIENCE, self.socket.recv_from(&mut buffer)).await.expect("a message").unwrap();
+        let (length, from) = timeout(PATIENCE, self.socket.recv_from(&mut buffer)).await.expect("timed out waiting for a message").unwrap();
         (parse(&buffer[..length]).expect("a valid message"), from)
     }
 

@@ -69,7 +69,7 @@ async fn read(stream: &mut TcpStream, start: &str) -> Message {
             }
         }
         let length =
-            timeout(crate::common::PATIENCE, stream.read(&mut chunk)).await.expect("something in time").unwrap();
+            timeout(crate::common::PATIENCE, stream.read(&mut chunk)).await.expect("timed out waiting for data").unwrap();
         assert!(length > 0, "closed before {start}");
         held.extend_from_slice(&chunk[..length]);
     }
@@ -145,7 +145,7 @@ async fn phone_without_connection_has_not_replied() {
     tokio::time::sleep(Duration::from_millis(100)).await;
     leg.send_options().unwrap();
     assert_eq!(events.next().await, LegEvent::Replied { status: 408 });
-    assert!(leg.dialog().is_some(), "it may connect anew");
+    assert!(leg.dialog().is_some(), "the phone may still reconnect");
 }
 
 #[tokio::test]
@@ -170,7 +170,7 @@ async fn phone_that_does_not_listen_gets_no_connection() {
     let (us, phone) = (side(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let flow = Flow::tcp(us.tcp, phone.local_addr().unwrap());
     us.endpoint.set_quiet(true);
-    assert!(!us.endpoint.connect(&flow).await, "we may send nothing");
+    assert!(!us.endpoint.connect(&flow).await, "a quiet node must not connect");
     us.endpoint.set_quiet(false);
     drop(phone);
     assert!(!us.endpoint.connect(&flow).await);
@@ -187,14 +187,14 @@ async fn phone_is_not_refused_while_its_address_changes_hands() {
     let vacated = us.endpoint.unbind(crate::common::LOOPBACK).await.unwrap();
     assert!(vacated.had_connections());
     let read = timeout(crate::common::PATIENCE, phone.read(&mut pong)).await;
-    assert_eq!(read.unwrap().unwrap(), 0, "the phone knows at once");
+    assert_eq!(read.unwrap().unwrap(), 0, "the phone sees the close immediately");
     let again = timeout(crate::common::PATIENCE, TcpStream::connect(us.tcp));
     let mut again = std::pin::pin!(again);
     let soon = timeout(Duration::from_millis(100), again.as_mut()).await;
     assert!(soon.is_err(), "neither refused nor accepted: {soon:?}");
     drop(vacated);
     let _next = TcpListener::bind(us.tcp).await.expect("the port is free");
-    let again = again.await.expect("the system tries again");
+    let again = again.await.expect("the SYN is retransmitted");
     again.expect("the next holder listens");
 }
 
@@ -214,7 +214,7 @@ async fn options_answered_by_481_does_not_end_the_call() {
     let unknown = response_to(&options, 481, "", None);
     phone.send(unknown.to_bytes(), us.address).await;
     assert_eq!(events.next().await, LegEvent::Replied { status: 481 });
-    assert!(leg.dialog().is_some(), "only a re-INVITE tells");
+    assert!(leg.dialog().is_some(), "only a re-INVITE is conclusive");
 }
 
 #[tokio::test]
@@ -225,7 +225,7 @@ async fn caller_that_is_there_acknowledges_the_answer_again() {
     let (leg, mut events) = us.incoming().await;
     leg.answer(sdp(2)).unwrap();
     let answer = phone.response("INVITE", 200).await;
-    assert!(leg.probe_with_ok().is_err(), "it is being repeated already");
+    assert!(leg.probe_with_ok().is_err(), "the 200 is still being retransmitted");
     let tag = answer.headers.to_tag().unwrap().to_owned();
     let ack = phone.text("ACK", 1, "b", &tag, END);
     phone.send(&ack, us.address).await;

@@ -113,7 +113,7 @@ async fn take(us: &Side, phone: &Script, loss: &mut Loss) -> Vec<String> {
 /// Sends `count` digits in each direction.
 async fn each_arrives_once(count: usize) {
     let seed = 4_733;
-    println!("{count} keys in each direction, seed {seed}");
+    println!("{count} digits in each direction, seed {seed}");
     let mut loss = Loss(seed);
     let us = side();
     // Keep the phones' ports bound, so that Call-IDs stay unique.
@@ -127,7 +127,7 @@ async fn each_arrives_once(count: usize) {
             let expected = LegEvent::Info { content_type: KIND.to_owned(), body: key.clone().into() };
             assert_eq!(events.next().await, expected);
         }
-        assert_eq!(events.try_next(), None, "none counts twice");
+        assert_eq!(events.try_next(), None, "no duplicate digits");
         // Send digits faster than they are answered.
         for key in &keys {
             leg.send_info(KIND, key.clone()).unwrap();

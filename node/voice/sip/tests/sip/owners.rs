@@ -21,7 +21,7 @@ async fn requests_of_a_caller_in_takeover_are_ignored() {
     script.send(script.text("OPTIONS", 1, "b", "", END), us.address).await;
     let (first, _) = script.next().await;
     let Message::Response(first) = first else {
-        panic!("nobody asks anything");
+        panic!("expected a response");
     };
     assert_eq!(first.headers.cseq().unwrap().method, Method::Options);
     crate::common::AWAITED.lock().unwrap().retain(|one| *one != call_id);
@@ -30,7 +30,7 @@ async fn requests_of_a_caller_in_takeover_are_ignored() {
     let token = next_token();
     let leg = us
         .endpoint
-        .restore_invite(RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"), (token, 2), sink)
+        .restore_invite(RestoredInvite::parse(invite.as_bytes(), flow).expect("valid INVITE"), (token, 2), sink)
         .unwrap();
     script.send(&invite, us.address).await;
     script.send(&cancel, us.address).await;
@@ -79,7 +79,7 @@ async fn ack_for_the_old_owners_answer_does_not_end_the_call() {
     let (sink, mut events) = events();
     let leg = us
         .endpoint
-        .restore_invite(RestoredInvite::parse(invite.as_bytes(), flow).expect("an INVITE"), (token, 2), sink)
+        .restore_invite(RestoredInvite::parse(invite.as_bytes(), flow).expect("valid INVITE"), (token, 2), sink)
         .unwrap();
     // Some phones acknowledge a 2xx with the branch of the INVITE.
     script.send(script.text("ACK", 1, "a", &tag, END), us.address).await;
@@ -120,7 +120,7 @@ async fn bye_is_answered_after_commit_or_a_long_wait() {
         script.send(options, us.address).await;
         let (first, _) = script.next().await;
         let Message::Response(first) = first else {
-            panic!("nobody asks anything");
+            panic!("expected a response");
         };
         assert_eq!(first.headers.cseq().unwrap().method, Method::Options);
         if is_known {

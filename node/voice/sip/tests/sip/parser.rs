@@ -143,7 +143,7 @@ fn changed_messages_end_nothing_and_leave_nothing() {
             before = resident_kib();
         }
     }
-    println!("{MESSAGES} messages, of which {accepted} are taken");
+    println!("{MESSAGES} messages, {accepted} accepted");
     assert!(accepted > MESSAGES / 100 && accepted < MESSAGES);
     assert!(sdp::parse(DESCRIPTION).is_ok());
     accepted = 0;
@@ -153,7 +153,7 @@ fn changed_messages_end_nothing_and_leave_nothing() {
         let read = sdp::parse(&String::from_utf8_lossy(&bytes));
         accepted += usize::from(read.is_ok());
     }
-    println!("{DESCRIPTIONS} descriptions of sound, of which {accepted} are taken");
+    println!("{DESCRIPTIONS} SDPs, {accepted} accepted");
     let grown = resident_kib().saturating_sub(before);
     println!("memory: {before} KiB at first, {grown} KiB more at the end");
     assert!(grown < GROWTH_MAX, "{grown} KiB");

@@ -51,7 +51,7 @@ impl Exchange {
                 Seen::Request(incoming) => {
                     let response = if self.admits(incoming.request()) {
                         let Ok(RegisterRequest::Update(list)) = parse_register(incoming.request(), bounds) else {
-                            panic!("an update");
+                            panic!("expected an update");
                         };
                         let listed = list.iter().map(|binding| (binding, binding.expires_s));
                         with_bindings(incoming.response(200), listed)

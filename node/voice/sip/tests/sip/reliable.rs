@@ -34,7 +34,7 @@ async fn statuses(script: &Script, us: &Side) -> Vec<u16> {
     let mut statuses = Vec::new();
     loop {
         let (Message::Response(response), _) = script.next().await else {
-            panic!("only responses come");
+            panic!("expected a response");
         };
         if response.headers.cseq().unwrap().number == 99 {
             return statuses;
@@ -80,7 +80,7 @@ async fn answer_waits_for_the_prack_of_our_sdp() {
     let prack = format!("{}{END}", rack(&early));
     script.send(script.text("PRACK", 2, "b", tag, &prack), us.address).await;
     let answer = script.response("INVITE", 200).await;
-    assert_eq!(answer.sdp(), None, "the caller has it already");
+    assert_eq!(answer.sdp(), None, "the caller already has our SDP");
     script.send(script.text("ACK", 1, "c", tag, END), us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
     assert_eq!(leg.dialog().unwrap().local_sdp, Some(sdp(2)));
@@ -123,7 +123,7 @@ async fn late_offer_is_answered_in_the_prack() {
     assert!(leg.needs_offer());
     leg.ring(180, None).unwrap();
     let sent = statuses(&script, &us).await;
-    assert!(sent.is_empty(), "it would lack our offer: {sent:?}");
+    assert!(sent.is_empty(), "a reliable 180 must carry our offer: {sent:?}");
     leg.ring(180, Some(sdp(5))).unwrap();
     let ringing = script.response("INVITE", 180).await;
     assert_eq!(ringing.sdp(), Some(sdp(5)));

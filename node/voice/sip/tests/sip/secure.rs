@@ -134,7 +134,7 @@ fn exchange(server: Option<TlsServer>, adjust: impl FnOnce(&mut EndpointConfig))
 impl Exchange {
     async fn seen(&mut self) -> Seen {
         let seen = timeout(PATIENCE, self.seen.recv()).await;
-        seen.expect("something in time").unwrap()
+        seen.expect("timed out waiting for a handler event").unwrap()
     }
 
     /// Answers the next REGISTER and returns its flow.
@@ -191,7 +191,7 @@ async fn next(stream: &mut (impl AsyncRead + Unpin)) -> Message {
     loop {
         let mut chunk = [0; 4_096];
         let reading = timeout(PATIENCE, stream.read(&mut chunk));
-        let length = reading.await.expect("something in time").unwrap();
+        let length = reading.await.expect("timed out waiting for data").unwrap();
         assert!(length > 0, "closed");
         held.extend_from_slice(&chunk[..length]);
         if let Ok(message) = parse(&held) {
@@ -336,7 +336,7 @@ async fn far_end_that_connects_is_known_by_its_certificate() {
         let shown = shown.map(|key| OwnKey(Arc::clone(key), None));
         let (_far, flow) = us.called_by(shown).await;
         assert_eq!(us.endpoint.is_peer_verified(&flow, "branch"), has_proved);
-        assert!(!us.endpoint.is_peer_verified(&flow, "town"), "another far end");
+        assert!(!us.endpoint.is_peer_verified(&flow, "town"), "verified only as its own name");
     }
 }
 
@@ -363,7 +363,7 @@ async fn unfinished_handshakes_keep_nobody_out() {
     let mut junk = TcpStream::connect(tls).await.unwrap();
     junk.write_all(b"OPTIONS sip:x SIP/2.0\r\n\r\n").await.unwrap();
     let failed = || us.dropped(DropReason::HandshakeFailed) == 1;
-    until("it is counted", failed).await;
+    until("the handshake failure is counted", failed).await;
     let mut idle = Vec::new();
     for _ in 0..100 {
         idle.push(TcpStream::connect(tls).await.unwrap());
@@ -389,7 +389,7 @@ async fn unfinished_handshakes_push_out_no_registered_phone() {
         idle.push(TcpStream::connect(port).await.unwrap());
     }
     let are_closed = || us.dropped(DropReason::ConnectionLimit) > 0;
-    until("others make room", are_closed).await;
+    until("idle connections are evicted", are_closed).await;
     asks(&mut phone, 2).await;
 }
 
@@ -408,7 +408,7 @@ async fn slow_reader_loses_messages_and_holds_up_nobody() {
         assert!(sent.all(|sent| sent));
         us.dropped(DropReason::WriteQueueFull) > 0
     };
-    until("its queue is full", full).await;
+    until("the write queue is full", full).await;
     let mut other = connect(tls, &us.certificate).await.unwrap();
     asks(&mut other, 2).await;
 }
@@ -437,7 +437,7 @@ async fn address_is_served_while_another_program_has_its_tls_port() {
     assert_eq!(bound.tls, None);
     assert_eq!(us.endpoint.conflicting_ports(), [port]);
     drop(other);
-    until("the port is had", || us.endpoint.conflicting_ports().is_empty()).await;
+    until("the port is bound", || us.endpoint.conflicting_ports().is_empty()).await;
     let mut phone = connect(port, &us.certificate).await.unwrap();
     asks(&mut phone, 1).await;
 }
@@ -466,8 +466,8 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let frame = timeout(PATIENCE, socket.next()).await;
-    let frame = frame.expect("something in time").unwrap().unwrap();
-    assert!(frame.is_text(), "scripts in pages want text");
+    let frame = frame.expect("timed out waiting for a frame").unwrap().unwrap();
+    assert!(frame.is_text(), "browser clients expect text frames");
     parse(&frame.into_data()).unwrap()
 }
 
@@ -520,7 +520,7 @@ async fn pages_of_strangers_and_other_subprotocols_are_refused() {
         };
         assert_eq!(status, expected, "{from:?}");
     }
-    until("each is counted", || us.dropped(DropReason::HandshakeFailed) == 3).await;
+    until("all failures are counted", || us.dropped(DropReason::HandshakeFailed) == 3).await;
 }
 
 #[tokio::test]
@@ -531,5 +531,5 @@ async fn browser_that_sends_too_much_at_once_is_cut_off() {
     let long = "x".repeat(strowger_sip::limits::MESSAGE_BYTES_MAX + 1);
     // The PBX may close before everything is sent.
     let _ = browser.send(Frame::text(long)).await;
-    until("it is counted", || us.dropped(DropReason::BadFrame) == 1).await;
+    until("the bad frame is counted", || us.dropped(DropReason::BadFrame) == 1).await;
 }

@@ -47,7 +47,7 @@ fn status_of(bytes: &[u8]) -> u16 {
 #[test]
 fn whitespace_and_case_are_read_as_meant() {
     let Ok(Message::Request(request)) = parse(&message("folding, case and whitespace")) else {
-        panic!("a request");
+        panic!("expected a request");
     };
     let headers = &request.headers;
     assert_eq!(headers.to_tag(), Some("folded-tag"));
@@ -62,7 +62,7 @@ fn whitespace_and_case_are_read_as_meant() {
 #[test]
 fn the_second_request_in_a_datagram_is_ignored() {
     let Ok(Message::Request(request)) = parse(&message("two requests in a datagram")) else {
-        panic!("a request");
+        panic!("expected a request");
     };
     assert_eq!(request.method.as_str(), "REGISTER");
     assert!(request.body.is_empty());

@@ -108,7 +108,7 @@ async fn refresh_collides_or_is_refused_and_follows_all_the_same() {
     }
     answer(&us, &script, &again, 405).await;
     let (reinvite, _) = script.request("INVITE").await;
-    assert_eq!(reinvite.sdp(), Some(sdp(2)), "the session as it is");
+    assert_eq!(reinvite.sdp(), Some(sdp(2)), "the SDP is unchanged");
     assert!(reinvite.headers.session_expires().is_some());
     assert_eq!(events.try_next(), None);
 }

@@ -94,7 +94,7 @@ async fn owner_ends_a_200_that_crossed_the_cancel() {
         script.request("ACK").await;
         let crossed = events.next().await;
         assert_eq!(crossed, LegEvent::Crossed { sdp: Some(sdp(2)) });
-        assert!(leg.dialog().is_some(), "it can be told to an heir");
+        assert!(leg.dialog().is_some(), "the dialog can be checkpointed");
         if ends {
             leg.bye(Some(26)).unwrap();
         }
@@ -283,7 +283,7 @@ async fn heard_nothing_more(us: &Side, script: &Script) {
         (Message::Response(response), _) => {
             assert_eq!(response.headers.cseq().unwrap().number, 9);
         }
-        (Message::Request(request), _) => panic!("it was sent a {}", request.method.as_str()),
+        (Message::Request(request), _) => panic!("unexpected {} request", request.method.as_str()),
     }
 }
 
@@ -368,7 +368,7 @@ async fn dropped_leg_stops_retransmitting() {
             false => second += 1,
         }
     }
-    assert!(last_of_first <= 4, "repeated after {last_of_first} of {second}");
+    assert!(last_of_first <= 4, "retransmitted after {last_of_first} of {second}");
 }
 
 #[tokio::test]
@@ -567,7 +567,7 @@ async fn messages_before_a_broken_frame_are_answered() {
     stream.write_all(format!("{one}{later}{broken}").as_bytes()).await.unwrap();
     // Delay the second response, as if it waited for a commit.
     let Seen::Request(register) = us.seen().await else {
-        panic!("the REGISTER came before the break");
+        panic!("expected the REGISTER that precedes the bad frame");
     };
     tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     let answer = register.response(200);
@@ -602,7 +602,7 @@ async fn a_dialog_flooded_with_requests_gets_503_and_others_go_on() {
         let text = script.text(method, 2 + at, &format!("f{at}"), &tags[0], END);
         script.send(text, us.address).await;
         let (Message::Response(answer), _) = script.next().await else {
-            panic!("only answers come");
+            panic!("expected a response");
         };
         match answer.status {
             200 => {}

@@ -243,7 +243,7 @@ mod tests {
     fn talks_without_any_sound_are_told_until_somebody_is_heard() {
         let mut soundless = Soundless::default();
         for (call, node, phones) in [(1, 1, ["a", "b"]), (2, 2, ["a", "c"]), (3, 1, ["b", "c"])] {
-            assert!(told(&soundless).is_empty(), "before talk {call}");
+            assert!(told(&soundless).is_empty(), "before call {call}");
             let at = TimeMs(call * 60 * SECOND);
             soundless.note(silent(call, node, phones, at), at);
         }
@@ -254,7 +254,7 @@ mod tests {
         assert!(all.starts_with(what), "{all}");
         assert!(all.contains("ports 20000 to 29999 (UDP)"), "{all}");
         soundless.note(heard(3), night);
-        assert_eq!(told(&soundless).len(), 1, "that was at another node");
+        assert_eq!(told(&soundless).len(), 1, "audio on another node does not clear the alarm");
         soundless.note(heard(1), night);
         assert!(told(&soundless).is_empty());
     }
@@ -275,7 +275,7 @@ mod tests {
         let what = "the last 3 calls on trunk telco had no audio from the carrier";
         assert_eq!(told(3, false).as_deref(), Some(what));
         assert_eq!(told(4, true), None);
-        assert_eq!(told(5, false), None, "it takes three again");
+        assert_eq!(told(5, false), None, "the count starts over");
     }
 
     #[test]
@@ -285,7 +285,7 @@ mod tests {
             let at = TimeMs(call * SECOND);
             soundless.note(silent(call, 1, ["caller", "called"], at), at);
         }
-        assert!(told(&soundless).is_empty(), "two programs");
+        assert!(told(&soundless).is_empty(), "only two hosts");
         assert_eq!(soundless.talks.len(), TALKS_MAX);
 
         let mut soundless = Soundless::default();
@@ -294,11 +294,11 @@ mod tests {
             soundless.note(silent(call, 1, phones, at), at);
             soundless.note(heard(1), at);
         }
-        assert!(told(&soundless).is_empty(), "others were heard in between");
+        assert!(told(&soundless).is_empty(), "other calls had audio in between");
         for (call, phones) in [(4, ["a", "b"]), (5, ["c", "d"]), (6, ["e", "f"])] {
             let at = TimeMs(call * WITHIN_MS);
             soundless.note(silent(call, 1, phones, at), at);
         }
-        assert!(told(&soundless).is_empty(), "one now and then");
+        assert!(told(&soundless).is_empty(), "the calls are too far apart");
     }
 }

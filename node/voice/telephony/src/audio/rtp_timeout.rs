@@ -466,7 +466,7 @@ mod tests {
             _ => Heard::Packets(100),
         };
         assert_eq!(silent.due(began, heard), [(stays, Due::Ask)]);
-        assert_eq!(silent.legs.lock().len(), 1, "nothing is kept of the others");
+        assert_eq!(silent.legs.lock().len(), 1, "the other legs are no longer tracked");
         silent.on_probe_answered(stays, began);
         assert_eq!(silent.due(began, heard), [(stays, Due::Offer)]);
         assert_eq!(silent.due(began + ASK_EVERY / 2, heard), []);
@@ -485,7 +485,7 @@ mod tests {
                 match due {
                     Due::Ask => silent.on_probe_answered(leg, now),
                     Due::Offer => offers.push(second),
-                    Due::Remind | Due::GiveUp => panic!("it answers questions"),
+                    Due::Remind | Due::GiveUp => panic!("the phone responds to probes"),
                 }
             }
         }
@@ -507,7 +507,7 @@ mod tests {
         };
         assert_eq!(look(0, &["one", "other"]), [Due::Ask]);
         assert_eq!(look(1, &["one", "other"]), []);
-        assert_eq!(look(2, &["one"]), [], "the other one has left");
+        assert_eq!(look(2, &["one"]), [], "the other phone has unregistered");
         assert_eq!(look(3, &["one", "new"]), [Due::Offer]);
         assert_eq!(look(4, &["one", "new"]), []);
     }
@@ -531,7 +531,7 @@ mod tests {
                 due == [(gone, Due::GiveUp)]
             });
             let engine_tells_after = Duration::from_secs(10);
-            let over = over.expect("it is given up");
+            let over = over.expect("the probe times out");
             assert!(engine_tells_after + over < Duration::from_secs(30));
             assert_eq!(asked > 1, !has_connection, "{asked}");
             assert!(silent.legs.lock().is_empty());
@@ -568,7 +568,7 @@ mod tests {
             }
             steps.contains(&Due::GiveUp)
         });
-        let over = began + over.expect("it is given up");
+        let over = began + over.expect("the probe times out");
         assert!(over - last < Duration::from_secs(30));
         assert!(steps.contains(&Due::Ask) && !steps.contains(&Due::Offer));
     }
@@ -615,7 +615,7 @@ mod tests {
         let started = Instant::now();
         let at = |seconds| started + Duration::from_secs(seconds);
         silent.set_quorum(false, started);
-        assert!(!silent.is_after_outage(at(1)), "it goes on");
+        assert!(!silent.is_after_outage(at(1)), "the outage is ongoing");
         silent.set_quorum(true, at(2));
         assert!(silent.is_after_outage(at(3)));
         silent.on_resumed(LegId(1), false, at(6));

@@ -132,7 +132,7 @@ mod tests {
 
     fn plain() -> String {
         let text = phone("RTP/AVP", "A");
-        let (text, _) = text.split_once("a=crypto").expect("a key");
+        let (text, _) = text.split_once("a=crypto").expect("crypto attribute");
         text.to_owned()
     }
 
@@ -176,7 +176,7 @@ mod tests {
             ("1002", "112", udp, &only, None),
         ] {
             let from = Caller::from_extension(extension.into());
-            let offer = Offer::parse(Some(sdp)).expect("a codec of ours");
+            let offer = Offer::parse(Some(sdp)).expect("supported codec");
             let found = rejection_reason(&site, (&from, to), &offer, &over(protocol));
             let fits = match (&found, refused) {
                 (Some((own, why)), Some((cause, part))) => *own == cause && why.contains(part),
@@ -188,14 +188,14 @@ mod tests {
 
     #[test]
     fn only_help_is_called_with_encryption_where_the_line_has_none() {
-        let offer = |transport| Offer::parse(Some(&phone(transport, "A"))).expect("a codec of ours");
+        let offer = |transport| Offer::parse(Some(&phone(transport, "A"))).expect("supported codec");
         for (transport, insists) in [("RTP/AVP", false), ("RTP/SAVP", true)] {
             assert_eq!(is_encrypted_only(&offer(transport)), insists, "{transport}");
             assert_eq!(effective_mode(EncryptionPolicy::Off, false, insists), EncryptionPolicy::Off);
         }
         assert_eq!(effective_mode(EncryptionPolicy::Off, true, true), EncryptionPolicy::Wanted);
         let usual = effective_mode(EncryptionPolicy::Off, true, false);
-        assert_eq!(usual, EncryptionPolicy::Off, "as in any other call of that phone");
+        assert_eq!(usual, EncryptionPolicy::Off, "a plain RTP offer stays unencrypted");
     }
 
     #[test]
@@ -222,7 +222,7 @@ mod tests {
             };
             assert!(before.offer().contains(transport));
             let answer = phone(transport, "A");
-            before.accept_answer(&engine, &answer).expect("fits");
+            before.accept_answer(&engine, &answer).expect("compatible SDP");
             assert_eq!(before.is_encrypted(), Some(encrypts));
             let (ours, theirs) = before.descriptions();
             let heard =
@@ -239,8 +239,8 @@ mod tests {
                 engine.close(leg_key(LegId(2))).expect("open");
             }
             if encrypts {
-                let same = before.stage_offer(&answer).expect("fits");
-                let other = before.stage_offer(&phone(transport, "B")).expect("fits");
+                let same = before.stage_offer(&answer).expect("compatible SDP");
+                let other = before.stage_offer(&phone(transport, "B")).expect("compatible SDP");
                 assert_eq!((same, other), (true, false), "a new key is a change");
             }
             engine.close(leg_key(LegId(1))).expect("open");

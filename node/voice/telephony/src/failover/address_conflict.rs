@@ -64,14 +64,14 @@ mod tests {
         for second in [0, 1, 5] {
             rivals.record_claim(ours, other, at(second));
         }
-        assert!(rivals.persistent(at(6)).is_empty(), "the last holder's machine");
+        assert!(rivals.persistent(at(6)).is_empty(), "may be the previous holder");
         rivals.record_claim(ours, other, at(10));
         assert_eq!(rivals.persistent(at(11)), BTreeMap::from([(ours, other)]));
-        assert!(rivals.persistent(at(50)).is_empty(), "it has left");
+        assert!(rivals.persistent(at(50)).is_empty(), "the conflict has expired");
         rivals.record_claim(ours, other, at(60));
-        assert!(rivals.persistent(at(61)).is_empty(), "it counts anew");
+        assert!(rivals.persistent(at(61)).is_empty(), "the duration starts over");
         rivals.forget(ours);
         rivals.record_claim(ours, other, at(69));
-        assert!(rivals.persistent(at(70)).is_empty(), "the address came back here");
+        assert!(rivals.persistent(at(70)).is_empty(), "the address was reacquired");
     }
 }

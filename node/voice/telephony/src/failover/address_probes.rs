@@ -168,6 +168,6 @@ mod tests {
         assert_eq!(closed_after(&[silent; 3]), [at(2)]);
         assert!(closed_after(&[silent, silent, both, silent]).is_empty());
         assert!(closed_after(&[silent, silent, silent, both]).is_empty());
-        assert!(closed_after(&[none; 5]).is_empty(), "the fault may be here");
+        assert!(closed_after(&[none; 5]).is_empty(), "the problem may be local");
     }
 }

@@ -188,18 +188,18 @@ mod tests {
         assert_eq!(checksum(ends, ICMP, body), u16::MAX);
         let asked = probe_frame(address.into(), MAC);
         assert_eq!(asked[..6], [0x33, 0x33, 0xff, 0x0a, 0, 0x10]);
-        assert_eq!(parse_claim(&asked), None, "a question claims nothing");
+        assert_eq!(parse_claim(&asked), None, "a probe makes no claim");
         assert!(frame.len().max(asked.len()) <= FRAME_MAX);
     }
 
     #[test]
     fn other_frames_have_no_sender() {
         let mut frame = arp(Ipv4Addr::LOCALHOST, Ipv4Addr::LOCALHOST, MAC, 1);
-        assert_eq!(parse_claim(&frame[..30]), None, "cut short");
+        assert_eq!(parse_claim(&frame[..30]), None, "truncated");
         frame[17] = 6;
-        assert_eq!(parse_claim(&frame), None, "not of IPv4");
+        assert_eq!(parse_claim(&frame), None, "not IPv4");
         let mut frame = announcements(Ipv6Addr::LOCALHOST.into(), MAC).remove(0);
         frame[21] = 64;
-        assert_eq!(parse_claim(&frame), None, "from beyond a router");
+        assert_eq!(parse_claim(&frame), None, "off-link sender");
     }
 }

@@ -145,12 +145,12 @@ mod tests {
         let address = router.local_addr().expect("bound");
         let (mut sessions, start) = (BgpSessions::new(address.port()), Instant::now());
         let mut peers = |scan: u32| sessions.peers(start + SCAN_INTERVAL * scan).expect("sock_diag");
-        assert!(peers(0).is_empty(), "a listener is no session");
-        let mut node = TcpStream::connect(address).expect("it listens");
+        assert!(peers(0).is_empty(), "a listener is not a session");
+        let mut node = TcpStream::connect(address).expect("connected");
         assert!(peers(1).is_empty());
         assert_eq!(peers(2), [address.ip()], "the other end is not accepted");
         drop(router.accept());
         assert_eq!(node.read(&mut [0]).ok(), Some(0));
-        assert!(peers(2).is_empty(), "a loss needs no scan");
+        assert!(peers(2).is_empty(), "a closed session is detected without a scan");
     }
 }

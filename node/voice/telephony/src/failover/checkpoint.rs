@@ -85,7 +85,7 @@ struct KeptKeys {
 
 impl fmt::Debug for KeptKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "KeptKeys({}, …)", self.suite)
+        write!(f, "StoredKeys({}, …)", self.suite)
     }
 }
 
@@ -226,7 +226,7 @@ mod tests {
                     Call-ID: x\r\nCSeq: 2 INVITE\r\nMax-Forwards: 70\r\n";
         let read = |text: String| match parse(text.as_bytes()) {
             Ok(Message::Request(request)) => request,
-            _ => panic!("no request: {text}"),
+            _ => panic!("not a request: {text}"),
         };
         let proof = "Authorization: Digest username=\"1001\", response=\"5ca1ab1e\"\r\n";
         let proved = read(format!("{head}{proof}Proxy-{proof}\r\n"));
@@ -244,7 +244,7 @@ mod tests {
         };
         let counts = SrtpCheckpoint { rollovers: vec![Rollover { ssrc: 7, count: 2 }], ..SrtpCheckpoint::default() };
         let long_call = SrtpCheckpoint { quadrant: 3, ..SrtpCheckpoint::default() };
-        let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
+        let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("valid key length");
         let keys = SrtpKeys { ours: key(b'o'), theirs: key(b't'), mki: 0 };
         let agreed = SrtpCheckpoint { keys: Some(keys), ..counts.clone() };
         let (own, other) = (vault(1), vault(2));
@@ -264,7 +264,7 @@ mod tests {
                 assert!(!shown.contains(secret), "{shown}");
             }
             assert_eq!(Checkpoint::decode(&bytes, &other).is_none(), is_secret);
-            let (again, known) = Checkpoint::decode_with_srtp(&bytes, &own).expect("ours");
+            let (again, known) = Checkpoint::decode_with_srtp(&bytes, &own).expect("decodable checkpoint");
             assert_eq!(again.flow().remote, address("192.0.2.20:5060"));
             let wanted = is_secret.then(|| encryption.clone());
             assert_eq!(known, wanted.unwrap_or_default());

@@ -157,7 +157,7 @@ mod tests {
     fn phone_learns_that_its_connection_is_gone() {
         let server = TcpListener::bind("127.0.0.81:0").expect("a free port");
         let own = server.local_addr().expect("bound");
-        let mut phone = TcpStream::connect(own).expect("it listens");
+        let mut phone = TcpStream::connect(own).expect("connected");
         let (lost, remote) = server.accept().expect("the phone has connected");
         // Close our end without a FIN or RST, as in a host crash.
         if let Err(why) = setsockopt(&lost, sockopt::TcpRepair, &1) {
@@ -167,13 +167,13 @@ mod tests {
         drop(lost);
         let mut read = |within: Duration| {
             let set = phone.set_read_timeout(Some(within));
-            set.expect("a TCP socket takes a timeout");
+            set.expect("read timeout is set");
             phone.read(&mut [0]).map_err(|error| error.kind())
         };
         let before = read(Duration::from_millis(100));
-        assert_eq!(before, Err(io::ErrorKind::WouldBlock), "it knows nothing");
+        assert_eq!(before, Err(io::ErrorKind::WouldBlock), "the phone has not noticed yet");
         let socket = open(own.ip()).expect("root can open a raw socket");
-        send(&socket, (own, remote)).expect("loopback takes it");
+        send(&socket, (own, remote)).expect("segment is sent");
         let after = read(Duration::from_secs(5));
         assert_eq!(after, Err(io::ErrorKind::ConnectionReset));
     }

@@ -159,6 +159,6 @@ mod tests {
         let later = answered + Duration::from_secs(60);
         table.insert(supervisor, rung(later));
         let has_talked = !table.hung_up_at_answer(caller, &[agent, supervisor], later);
-        assert!(has_talked, "only the supervisor has just come");
+        assert!(has_talked, "only the supervisor has just joined");
     }
 }

@@ -179,7 +179,7 @@ mod tests {
             }
         }
         assert_eq!(asked, [(3, stays), (3, leaves), (16, stays), (29, stays)]);
-        assert_eq!(schedule.0.len(), 1, "nothing is kept of the other one");
+        assert_eq!(schedule.0.len(), 1, "the other leg is forgotten");
     }
 
     #[test]

@@ -317,7 +317,7 @@ mod tests {
         ] {
             let (mut sent, start) = (DtmfState::default(), Instant::now());
             for (key, came, after_ms, counts) in presses {
-                let digit = Digit::from_char(key).expect("a key");
+                let digit = Digit::from_char(key).expect("valid digit");
                 let now = start + Duration::from_millis(after_ms);
                 assert_eq!(sent.note(digit, came, now), counts, "{key} {after_ms}");
             }
@@ -329,7 +329,7 @@ mod tests {
         let mut sent = DtmfState::default();
         let wait = |sent: &mut DtmfState, keys: &str| {
             let overflow = keys.chars().filter_map(|key| {
-                let digit = Digit::from_char(key).expect("a key");
+                let digit = Digit::from_char(key).expect("valid digit");
                 sent.wait(Waiting { press: DtmfPress { digit, ms: 100 }, came: TrunkDtmfMode::Events, is_held: true })
             });
             names(&overflow.collect::<Vec<_>>())
@@ -340,7 +340,7 @@ mod tests {
         assert_eq!(names(&sent.settle("5")), "75");
         assert_eq!(names(&sent.settle("5")), "");
         let many = "123456789".repeat(4);
-        assert_eq!(wait(&mut sent, &many), "1234", "the oldest go on");
+        assert_eq!(wait(&mut sent, &many), "1234", "the oldest digits are evicted");
     }
 
     fn names(all: &[Waiting]) -> String {

@@ -105,7 +105,7 @@ mod tests {
         phones.note(phone(1), true);
         assert!(knows(1) && !knows(2));
         phones.note(phone(1), false);
-        assert!(!knows(1), "it encrypts now");
+        assert!(!knows(1), "the phone now uses SRTP");
         for number in 0..=PHONES_MAX {
             phones.note(phone(number), true);
         }

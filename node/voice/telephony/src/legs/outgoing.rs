@@ -599,7 +599,7 @@ mod tests {
             assert_eq!(to.unwrap_or_default(), expected, "{transport:?} {uri}");
             let from = flow.map(|flow| flow.local.ip());
             if transport == udp {
-                assert_eq!(from, Some(registered.local.ip()), "a NAT lets in nothing else");
+                assert_eq!(from, Some(registered.local.ip()), "a NAT admits no other source");
             }
         }
     }
@@ -617,11 +617,11 @@ mod tests {
         let own = strowger_platform::networks::networks().into_iter();
         let own = own.map(|network| (network.addr(), true));
         let others = [("127.0.0.72", true), ("203.0.113.5", false)];
-        let parsed = |host: &str| host.parse::<IpAddr>().expect("an address");
+        let parsed = |host: &str| host.parse::<IpAddr>().expect("valid address");
         let others = others.map(|(host, is_ours)| (parsed(host), is_ours));
         for (host, is_ours) in own.chain(others) {
             let named = SocketAddr::new(host, 5_062);
-            let uri = Uri::parse(&format!("sip:1@{named};transport=tcp")).expect("a URI");
+            let uri = Uri::parse(&format!("sip:1@{named};transport=tcp")).expect("valid URI");
             let hop = Hop { uri: &uri, is_proxy: false };
             let from = IpAddr::from([127, 0, 0, 2]);
             let flow = to_registered(&registered, &hop, false, from, SipPorts::default());

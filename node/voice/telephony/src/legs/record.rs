@@ -149,7 +149,7 @@ async fn screen_voicemail(shared: Arc<Shared>, message: RecordingId) {
     let is_silent = vad::classify(&catalog, message, end).await == Content::Silence;
     let verdict = Command::VoicemailScreened { message, is_silent };
     if let Err(why) = shared.commands.propose(&verdict, limits::MESSAGE_COPIED).await {
-        warn!(recording = %message, %why, "cannot commit the screening of a voicemail");
+        warn!(recording = %message, %why, "cannot commit the silence check of a voicemail");
     }
 }
 

@@ -101,15 +101,15 @@ mod tests {
         legs.insert_incoming(leg, call, address, FarEnd::UNKNOWN, offer);
         let replay = |skips: u32| Audio::Replay(RecordingId(3), 0, skips);
         let plays = |skips: u32| {
-            let token = legs.next_play(leg, replay(skips)).expect("a leg");
+            let token = legs.next_play(leg, replay(skips)).expect("the leg exists");
             let (goes_on, ended) = oneshot::channel();
             legs.with_entry(leg, |entry| entry.goes_on = Some(goes_on));
             (token, ended)
         };
         let (first, mut ended) = plays(0);
-        assert_eq!(legs.finish_play(leg, first), None, "the next stretch follows");
-        let last = ended.try_recv().expect("the task is told");
-        assert_eq!(legs.finish_play(leg, first), None, "it ends once");
+        assert_eq!(legs.finish_play(leg, first), None, "the next chunk follows");
+        let last = ended.try_recv().expect("the task is notified");
+        assert_eq!(legs.finish_play(leg, first), None, "a token completes only once");
         assert_eq!(legs.finish_play(leg, last), Some((call, replay(0))));
 
         let (before, mut ended) = plays(1);

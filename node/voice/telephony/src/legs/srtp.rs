@@ -239,7 +239,7 @@ mod tests {
         assert_eq!(leg.news(true), Some(MediaKind::Srtp));
         assert_eq!(leg.news(true), None);
         assert_eq!(leg.news(false), Some(MediaKind::Rtp));
-        assert_eq!(leg.news(true), None, "a part was in the clear");
+        assert_eq!(leg.news(true), None, "part of the call was unencrypted");
     }
 
     #[test]

@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn usual_networks_reach_the_service_addresses() {
-        let public = of_site(&site(), SipPorts::default()).expect("there is one");
+        let public = of_site(&site(), SipPorts::default()).expect("a public address is configured");
         let ours = SocketAddr::from(([192, 168, 1, 11], 5_060));
         for (host, is_inside) in [
             ("10.1.2.3", true),
@@ -171,7 +171,7 @@ mod tests {
             ("fe80::1", true),
             ("2001:db8::1", false),
         ] {
-            let seen = public.advertised_address(host.parse().expect("an address"), ours);
+            let seen = public.advertised_address(host.parse().expect("valid address"), ours);
             let expected = if is_inside { "192.168.1.11:5060" } else { "203.0.113.5:5061" };
             assert_eq!(seen.to_string(), expected, "{host}");
         }

@@ -326,7 +326,7 @@ mod tests {
         }
         let state = state(soon, vec![same.clone()]);
         let found = connection_of(&state, &("t".into(), "1001".into()), &same.target(), &[]);
-        assert_eq!(found, PhoneConnection::Known, "the leg names the new one");
+        assert_eq!(found, PhoneConnection::Known, "the leg targets the new connection");
     }
 
     #[test]
@@ -347,7 +347,7 @@ mod tests {
             ("the leg names the new one", &new, &new, PhoneConnection::Known),
         ] {
             let mut state = state(LOST_AT.plus(30_000), vec![registered.clone()]);
-            let mut address = state.addresses.values().next().cloned().expect("one");
+            let mut address = state.addresses.values().next().cloned().expect("one address");
             address.holder = Some(NodeId(1));
             state.addresses.insert(address);
             let phone = ("t".into(), "1001".into());

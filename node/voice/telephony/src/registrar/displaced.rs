@@ -265,7 +265,7 @@ mod tests {
         let moved = Binding { seen_at: NOW.plus(5_000), ..phone(40, "new") };
         assert_eq!(told(vec![moved], 5_000), None);
         let refreshed = Binding { seen_at: NOW.plus(9_000), ..owner };
-        let what = told(vec![refreshed], 9_000).expect("it comes back");
+        let what = told(vec![refreshed], 9_000).expect("the alarm is raised");
         for name in ["1018", "192.0.2.30", "192.0.2.58"] {
             assert!(what.contains(name), "{what}");
         }

@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn phone_that_never_answers_is_told_once_in_a_while() {
         let (phones, start) = (IgnoredChallenges::default(), Instant::now());
-        let source = "192.0.2.9".parse().expect("an address");
+        let source = "192.0.2.9".parse().expect("valid address");
         let told = |extension: &str, now: Instant| {
             let asked = (0..20).filter(|_| phones.on_challenged(source, extension, now));
             asked.count()
@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn phone_that_answers_is_never_told() {
         let (phones, now) = (IgnoredChallenges::default(), Instant::now());
-        let source = "192.0.2.9".parse().expect("an address");
+        let source = "192.0.2.9".parse().expect("valid address");
         for _ in 0..20 {
             assert!(!phones.on_challenged(source, "1001", now));
             phones.on_answered(source, "1001");

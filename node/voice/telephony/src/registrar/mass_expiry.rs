@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(told(&[(1_000, FOUR), (80_000, &[])]), [all]);
         let day = 86_400_000;
         let later: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (day, &[])];
-        assert_eq!(told(later), [all], "they are still away");
+        assert_eq!(told(later), [all], "still unregistered");
         let most = "SW0645 warning 3 of 4 extensions lost their registrations without unregistering";
         assert_eq!(told(&[(1_000, FOUR), (80_000, &["1001"])]), [most]);
         let back: &[(u64, &[&str])] = &[(1_000, FOUR), (80_000, &[]), (90_000, &FOUR[..2])];

@@ -211,7 +211,7 @@ mod tests {
     }
 
     fn at(address: &str) -> SocketAddr {
-        address.parse().expect("an address and port")
+        address.parse().expect("valid socket address")
     }
 
     #[test]
@@ -257,7 +257,7 @@ mod tests {
             let name = Extension::from(n.to_string());
             unknown.on_rejected(&conditions, at("10.0.0.9:5060"), Some(&name));
         }
-        let what = told(&conditions).expect("it is nearby");
+        let what = told(&conditions).expect("the source is on a known network");
         assert!(what.starts_with("4 phones are trying to register"), "{what}");
         assert!(what.ends_with(", …") && what.len() < 256, "{what}");
     }

@@ -500,7 +500,7 @@ mod tests {
                  Max-Forwards: 70\r\n{more}\r\n"
             );
             let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
-                panic!("no request: {text}");
+                panic!("not a request: {text}");
             };
             let lines = vec!["1001".into(), "1002".into()];
             assert_eq!(spoken_for(lines, &request), Some(line.into()), "{text}");

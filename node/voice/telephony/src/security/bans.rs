@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     fn guesses(suspects: &BanTracker, source: &str, account: &str, now: Instant) {
-        let attempt = SipLoginAttempt { source: source.parse().expect("an address"), account, is_at_home: false };
+        let attempt = SipLoginAttempt { source: source.parse().expect("valid address"), account, is_at_home: false };
         suspects.on_wrong_password(attempt, now);
     }
 
@@ -227,8 +227,8 @@ mod tests {
     #[test]
     fn phones_that_log_in_are_no_scan() {
         let (suspects, now) = (BanTracker::default(), Instant::now());
-        let office = "192.0.2.1".parse().expect("an address");
-        let scanner = "192.0.2.2".parse().expect("an address");
+        let office = "192.0.2.1".parse().expect("valid address");
+        let scanner = "192.0.2.2".parse().expect("valid address");
         for _ in 0..limits::SCANS_SLOWED * 2 {
             suspects.on_challenged(office, now);
             suspects.on_authenticated(office);

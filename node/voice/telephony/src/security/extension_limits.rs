@@ -319,8 +319,8 @@ mod tests {
             };
             let at_once = (0..1_000).filter(|_| begin("1001", 66, 0)).count();
             assert!((5..100).contains(&at_once), "{begins:?}: {at_once}");
-            assert!(begin("1001", 1, 0), "{begins:?} of its owner");
-            assert!(begin("1002", 66, 0), "{begins:?} of another");
+            assert!(begin("1001", 1, 0), "{begins:?} from the owner");
+            assert!(begin("1002", 66, 0), "{begins:?} from another extension");
             let later = (0..1_000).filter(|_| begin("1001", 66, 10)).count();
             assert!((1..=20).contains(&later), "{begins:?}: {later}");
         }

@@ -171,7 +171,7 @@ pub async fn run_reporter(shared: Arc<Shared>) {
             warn!(code = "SW0310", %source, account, count, "logins failed");
         }
         if others > 0 {
-            warn!(code = "SW0310", count = others, "logins of further sources failed");
+            warn!(code = "SW0310", count = others, "logins from other sources failed");
         }
         let command = Command::LoginsFailed { node: shared.node, failed };
         if let Err(why) = shared.commands.propose(&command, PROPOSE).await {
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     fn from<'a>(source: &str, account: &'a str) -> SipLoginAttempt<'a> {
-        SipLoginAttempt { source: source.parse().expect("an address"), account, is_at_home: false }
+        SipLoginAttempt { source: source.parse().expect("valid address"), account, is_at_home: false }
     }
 
     /// How many of a hundred wrong passwords are checked.

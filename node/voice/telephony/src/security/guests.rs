@@ -239,7 +239,7 @@ mod tests {
         assert_eq!(enter(1).err(), Some(GuestRejection::TooManyCalls));
         assert!(enter(2).is_ok());
         places.pop();
-        assert!(enter(1).is_ok(), "a place is given back");
+        assert!(enter(1).is_ok(), "a slot was released");
     }
 
     #[test]
@@ -249,7 +249,7 @@ mod tests {
         let all: Vec<_> = (0..100).map(|n| strangers.admit(claimed(n), OURS, now)).collect();
         assert_eq!(all.iter().filter(|place| place.is_ok()).count(), 50);
         assert_eq!(all.last().and_then(|last| last.as_ref().err()), Some(&GuestRejection::NoPorts));
-        let elsewhere = "192.0.2.11".parse().expect("an address");
+        let elsewhere = "192.0.2.11".parse().expect("valid address");
         assert!(strangers.admit(claimed(200), elsewhere, now).is_ok());
     }
 

@@ -127,7 +127,7 @@ mod tests {
              CSeq: 1 INVITE\r\nMax-Forwards: 70\r\n{more}\r\n"
         );
         let Ok(Message::Request(request)) = parse(text.as_bytes()) else {
-            panic!("no request: {text}");
+            panic!("not a request: {text}");
         };
         request
     }

@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn written_keys_are_read_again() {
-        let digit = Digit::from_char('#').expect("a key");
+        let digit = Digit::from_char('#').expect("valid digit");
         let body = dtmf_body(DtmfPress { digit, ms: 90 });
         assert_eq!(body, "Signal=#\r\nDuration=90\r\n");
         let key = key_of_info(KEY_TYPE, body.as_bytes());

@@ -79,7 +79,7 @@ mod tests {
         assert!(Place::of(&waiting, &LegEvent::Ringing).is_none());
         assert!(Place::of(&waiting, &LegEvent::Cancelled).is_some());
         let other = Arc::new(AtomicUsize::new(0));
-        assert!(Place::of(&other, &info).is_some(), "another leg's are its own");
+        assert!(Place::of(&other, &info).is_some(), "the bound is per leg");
         drop(places);
         assert_eq!(waiting.load(Ordering::Relaxed), 0);
         assert!(Place::of(&waiting, &info).is_some());

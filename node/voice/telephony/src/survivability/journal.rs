@@ -73,7 +73,7 @@ async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
 fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
     if cdr.direction == Direction::Out {
         let what = format!("extension {} called {} while there was no quorum", cdr.from, cdr.to);
-        let next = "send somebody to that phone, and somebody to meet the responders";
+        let next = "send someone to that phone, and someone to meet the responders";
         shared.conditions.critical(code::EMERGENCY_CALL, &cdr.from, what, next);
     }
 }

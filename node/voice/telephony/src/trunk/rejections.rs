@@ -377,7 +377,7 @@ mod tests {
         assert!(told(&conditions).is_empty());
         refusals.clear_refused(&conditions, (phone(1), Way::To), now);
         refusals.review(&conditions, &State::default());
-        assert!(told(&conditions).is_empty(), "it is registered no more");
+        assert!(told(&conditions).is_empty(), "the phone is no longer registered");
     }
 
     #[test]
@@ -399,10 +399,10 @@ mod tests {
         let what = "SW0640 phone 1005 at 192.0.2.1 cannot make calls: ";
         assert!(list[0].starts_with(what), "although it rings: {list:?}");
         refusals.review(&conditions, &state(EncryptionPolicy::Wanted));
-        assert!(told(&conditions).is_empty(), "its line has encryption now");
+        assert!(told(&conditions).is_empty(), "the extension now uses SRTP");
         refuse();
         refusals.phone_takes(&conditions, &phone, Way::From);
-        assert!(told(&conditions).is_empty(), "it calls in the clear");
+        assert!(told(&conditions).is_empty(), "the phone now offers plain RTP");
     }
 
     #[test]

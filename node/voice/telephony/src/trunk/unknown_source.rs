@@ -133,11 +133,11 @@ mod tests {
             assert_eq!(told(&callers, "192.0.2.50", call).is_some(), call > 3);
             callers.on_challenged(&site, (carrier, TimeMs(call)), NUMBER);
         }
-        let what = told(&callers, "192.0.2.50", 20).expect("it is told");
+        let what = told(&callers, "192.0.2.50", 20).expect("the alarm is raised");
         let begin = "15 calls to your DIDs were rejected with 401, most recently to +4930555010 from 192.0.2.51";
         assert!(what.starts_with(begin) && what.len() < 256, "{what}");
         assert_eq!(told(&callers, "192.0.2.51", 21), None);
-        assert_eq!(told(&callers, "192.0.2.50", 22), None, "it is forgotten");
+        assert_eq!(told(&callers, "192.0.2.50", 22), None, "the source was dropped");
     }
 
     #[test]
@@ -161,7 +161,7 @@ mod tests {
             callers.on_challenged(&site, (source, TimeMs(9)), NUMBER);
         }
         assert_eq!(callers.0.lock().len(), SOURCES_MAX);
-        let what = told(&callers, "192.0.2.50", 10).expect("it is not crowded out");
+        let what = told(&callers, "192.0.2.50", 10).expect("the carrier is not evicted");
         assert!(what.starts_with("3 calls ") && what.contains("192.0.2.51"), "{what}");
     }
 }

@@ -8,7 +8,7 @@ use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, s
 use crate::failover::reinvite::hears;
 
 pub(super) fn flows() -> Vec<Flow> {
-    vec![Flow::new("a colleague is asked by a code", by_code), Flow::new("a colleague is asked by command", by_command)]
+    vec![Flow::new("consultation by feature code", by_code), Flow::new("consultation by command", by_command)]
 }
 
 /// The feature code cancels the first consultation; hanging up completes the second as a transfer.
@@ -17,19 +17,19 @@ fn by_code(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(0));
     // Digits that are not a feature code are relayed to the far end.
     call.audio().dial("*15#");
-    eventually(DEADLINE, "the other party gets the keys", || (own.audio().counts().digits == "*15#").then_some(()));
+    eventually(DEADLINE, "the far end receives the digits", || (own.audio().counts().digits == "*15#").then_some(()));
     for round in 0..2 {
         own.audio().dial("*2");
         hears(&call, MUSIC_HZ, "the caller on hold");
         own.audio().dial("1452#");
-        let asked = third.incoming(round, DEADLINE).expect("the colleague is called");
+        let asked = third.incoming(round, DEADLINE).expect("the transfer target rings");
         asked.answer();
         hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
-        hears(&call, MUSIC_HZ, "the caller on hold still");
+        hears(&call, MUSIC_HZ, "the caller, still on hold");
         if round == 0 {
             own.audio().dial("*2");
-            asked.ended(DEADLINE).expect("the colleague is let go");
-            assert_eq!(asked.audio().counts().digits, "", "codes are not");
+            asked.ended(DEADLINE).expect("the transfer target is released");
+            assert_eq!(asked.audio().counts().digits, "", "feature codes are not relayed");
             hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
         } else {
             own.hang_up();
@@ -55,16 +55,16 @@ fn by_command(house: &House) {
     let id = house.call_of("1453");
     for (round, ends_with) in ["reconnect", "complete"].into_iter().enumerate() {
         house.command(&["call", "transfer", &id, "1455", "--consult"]);
-        let asked = third.incoming(round, DEADLINE).expect("the colleague is called");
+        let asked = third.incoming(round, DEADLINE).expect("the transfer target rings");
         hears(&call, MUSIC_HZ, "the caller on hold");
         asked.answer();
         hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
         house.command(&["call", ends_with, &id]);
         if round == 0 {
-            asked.ended(DEADLINE).expect("the colleague is let go");
+            asked.ended(DEADLINE).expect("the transfer target is released");
             hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
         } else {
-            own.ended(DEADLINE).expect("the party that asked is let go");
+            own.ended(DEADLINE).expect("the transferor is released");
             hear_each_other([(&call, CALLER_HZ), (&asked, LAST_HZ)]);
             ends(&asked, &call);
         }

@@ -11,13 +11,13 @@ use super::house::{CALLER_HZ, FIRST_HZ, House, ends, hear_each_other, talk};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![
-        Flow::new("a phone that says no, and one that says nothing", no_answer),
-        Flow::new("a wrong password, and the right one", wrong_password),
-        Flow::new("the list of contacts", contact_list),
-        Flow::new("audio described in the ACK", described_in_ack),
-        Flow::new("audio moves to another host", audio_moves),
-        Flow::new("busy, and given up while it rings", busy_and_given_up),
-        Flow::new("the answer crosses a CANCEL", answer_crosses_cancel),
+        Flow::new("unavailable or unresponsive callee", no_answer),
+        Flow::new("registration with a wrong password", wrong_password),
+        Flow::new("contact list", contact_list),
+        Flow::new("SDP answer in the ACK", described_in_ack),
+        Flow::new("re-INVITE changes the media address", audio_moves),
+        Flow::new("busy, then cancelled while ringing", busy_and_given_up),
+        Flow::new("200 OK crosses a CANCEL", answer_crosses_cancel),
     ]
 }
 
@@ -40,7 +40,7 @@ fn contact_list(house: &House) {
     let phones = [CALLER_HZ, FIRST_HZ].map(|hz| house.phone("1440", hz));
     let ask = |headers: &[(&str, &str)]| {
         let answer = phones[0].register_as(house.at(0), headers);
-        let answer = answer.expect("the registrar answers");
+        let answer = answer.expect("the registrar responds");
         let mut contacts: Vec<String> = answer.all("Contact").map(uri_of).collect();
         contacts.sort_unstable();
         (answer.status(), contacts)
@@ -102,10 +102,10 @@ fn busy_and_given_up(house: &House) {
     assert_eq!(busy.and_then(|view| view.status), Some(486));
     called.set_policy(Policy::Ring);
     let call = caller.call(house.at(0), "1466");
-    let rings = called.incoming(1, DEADLINE).expect("it rings there");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
+    let rings = called.incoming(1, DEADLINE).expect("the callee rings");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
     call.hang_up();
-    let given_up = call.ended(DEADLINE).expect("that call is over");
+    let given_up = call.ended(DEADLINE).expect("the call ends");
     assert_eq!(given_up.status, Some(487));
     rings.ended(DEADLINE).expect("the phone stops ringing");
 }
@@ -116,12 +116,12 @@ fn answer_crosses_cancel(house: &House) {
     let called = house.phone("1447", FIRST_HZ);
     called.set_policy(Policy::Cross);
     let call = caller.call(house.at(4), "1447");
-    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller hears it ring");
-    let rings = called.incoming(0, DEADLINE).expect("it rings there");
+    call.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("the caller gets ringback");
+    let rings = called.incoming(0, DEADLINE).expect("the callee rings");
     call.hang_up();
-    let given_up = call.ended(DEADLINE).expect("that call is over");
+    let given_up = call.ended(DEADLINE).expect("the call ends");
     assert_eq!(given_up.status, Some(487));
-    let told = rings.ended(DEADLINE).expect("the called party is told");
+    let told = rings.ended(DEADLINE).expect("the callee receives a BYE");
     assert!(told.answered.is_some() && told.ended_by_peer, "{told:?}");
     let record = house.record("1446", "1447");
     assert_eq!(record["disposition"], "abandoned", "{record:#}");

@@ -30,7 +30,7 @@ pub(super) struct House {
 impl House {
     pub fn open() -> Self {
         let cluster = Cluster::start_with("flows.toml", |folder| {
-            std::fs::write(folder.join("flows.toml"), site::text()).expect("the folder is ours");
+            std::fs::write(folder.join("flows.toml"), site::text()).expect("writable directory");
         });
         let town = Phone::at((TOWN, 5_070).into(), "town", "", LAST_HZ);
         Self { cluster, town }
@@ -72,7 +72,7 @@ impl House {
     /// Waits for an outbound call to `number` to reach the carrier, skipping the first `skip` such calls.
     pub fn rings_outside(&self, number: &str, after: usize) -> Call {
         let uri = format!(" sip:{number}@");
-        eventually(DEADLINE, &format!("{number} rings outside"), || {
+        eventually(DEADLINE, &format!("{number} rings at the carrier"), || {
             let calls = self.town.calls().into_iter();
             let mut own = calls.filter(|call| call.peer_message().start.contains(&uri));
             own.nth(after)
@@ -136,19 +136,19 @@ impl House {
         let outside = to.strip_prefix('9').filter(|number| number.len() > 4);
         let to = outside.unwrap_or(to);
         let path = format!("/v1/cdrs?limit=500&number={from}");
-        let what = format!("the call from {from} to {to} has a record");
+        let what = format!("the call from {from} to {to} has a CDR");
         eventually(DEADLINE, &what, || {
             let records = self.cluster.api(1).list(&path)?.into_iter();
             let mut own = records.filter(|row| row["from"] == from && row["to"] == to);
             let first = own.next()?;
-            assert!(own.next().is_none(), "one call, one record: {first:#}");
+            assert!(own.next().is_none(), "one CDR per call: {first:#}");
             Some(first)
         })
     }
 
     /// An agent's total talk time. Waits until the agent's first call has ended.
     pub fn talk_ms(&self, agent: &str) -> u64 {
-        eventually(DEADLINE, &format!("{agent} has talked"), || {
+        eventually(DEADLINE, &format!("{agent} has talk time"), || {
             let agents = self.cluster.api(1).list("/v1/agents")?;
             let own = agents.iter().find(|row| row["id"] == agent)?;
             own["talk_ms"].as_u64().filter(|talk_ms| *talk_ms > 0)
@@ -159,12 +159,12 @@ impl House {
     pub fn is_in_order(&self) {
         let api = self.cluster.api(1);
         eventually(DEADLINE, "no call is left", || api.list("/v1/calls")?.is_empty().then_some(()));
-        let records = api.cdrs().expect("a node answers");
+        let records = api.cdrs().expect("a node responds");
         let mut calls: Vec<&str> = records.iter().filter_map(|row| row["call"].as_str()).collect();
         let all = calls.len();
         calls.sort_unstable();
         calls.dedup();
-        assert_eq!(calls.len(), all, "each call has one record");
+        assert_eq!(calls.len(), all, "one CDR per call");
         let panics = self.cluster.panics();
         assert!(panics.is_empty(), "{panics:#?}");
     }
@@ -179,7 +179,7 @@ pub(super) fn outsider(number: &str) -> Phone {
 pub(super) fn talk(from: &Phone, to: &Phone, server: SocketAddr) -> [Call; 2] {
     let before = to.calls().len();
     let call = from.call(server, to.user());
-    let other = to.incoming(before, DEADLINE).expect("it rings there");
+    let other = to.incoming(before, DEADLINE).expect("the callee rings");
     other.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, from.tone_hz()), (&other, to.tone_hz())]);
@@ -199,7 +199,7 @@ pub(super) fn hear_each_other([one, two]: [(&Call, u32); 2]) {
 /// Hangs up one end and asserts that the other is released.
 pub(super) fn ends(call: &Call, other: &Call) {
     call.hang_up();
-    let told = other.ended(DEADLINE).expect("the other side is told");
+    let told = other.ended(DEADLINE).expect("the far end is released");
     assert!(told.ended_by_peer, "{told:?}");
 }
 

@@ -88,7 +88,7 @@ impl Desk {
 
     /// Waits until the phone has no calls.
     fn is_let_go(&mut self) {
-        let what = format!("{} has no call any more", self.extension);
+        let what = format!("{} is idle", self.extension);
         eventually(DEADLINE, &what, || {
             let is_free = match &mut self.phone {
                 Maker::Baresip(phone) => phone.command("listcalls", "").contains("calls (0)"),
@@ -108,7 +108,7 @@ impl Desk {
     /// The underlying softphone, for attended transfers, which this baresip cannot make.
     fn asking(&mut self) -> &mut Softphone {
         match &mut self.phone {
-            Maker::Baresip(_) => panic!("baresip does not connect two calls"),
+            Maker::Baresip(_) => panic!("baresip cannot make attended transfers"),
             Maker::Other(phone) => phone,
         }
     }
@@ -118,7 +118,7 @@ impl Desk {
 fn hear_each_other(one: &Desk, other: &Desk) {
     let heard = || (one.tenths_of(other.hz), other.tenths_of(one.hz));
     let before = heard();
-    let what = format!("{} and {} hear each other", one.extension, other.extension);
+    let what = format!("{} and {} have two-way audio", one.extension, other.extension);
     eventually(DEADLINE, &what, || {
         let now = heard();
         (now.0 >= before.0 + 10 && now.1 >= before.1 + 10).then_some(())
@@ -190,13 +190,13 @@ impl Exchange {
             desk.is_let_go();
         }
         let api = self.cluster.any_api();
-        eventually(DEADLINE, "nothing is left over", || {
+        eventually(DEADLINE, "no calls or RTP ports remain", || {
             let nodes = self.cluster.apis().into_iter();
             let ports = nodes.map(|api| api.metric("strowger_rtp_ports_in_use", &[]));
             let ports: f64 = ports.sum::<Option<f64>>()?;
             (ports < 0.5 && api.list("/v1/calls")?.is_empty()).then_some(())
         });
-        let mut new = eventually(DEADLINE, "each call has a record", || {
+        let mut new = eventually(DEADLINE, "each call has a CDR", || {
             let mut records = api.cdrs()?;
             records.retain(|row| !self.seen.contains(&row["call"].to_string()));
             (records.len() >= stories.len()).then_some(records)
@@ -209,7 +209,7 @@ impl Exchange {
         });
         let told: Vec<String> = told.collect();
         assert_eq!(told, stories, "{new:#?}");
-        told.iter().for_each(|line| println!("  record: {line}"));
+        told.iter().for_each(|line| println!("  CDR: {line}"));
         self.seen.extend(new.iter().map(|row| row["call"].to_string()));
     }
 }
@@ -217,7 +217,7 @@ impl Exchange {
 /// The callee blind-transfers the caller.
 fn passes_on(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, third: &mut Desk) {
     let (a, b, c) = (caller.extension, called.extension, third.extension);
-    println!("{b} passes {a} on to {c}, without a word:");
+    println!("{b} blind-transfers {a} to {c}:");
     talk(caller, called);
     called.pass_on(c);
     third.answer();
@@ -229,7 +229,7 @@ fn passes_on(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thir
 /// The callee holds the caller, consults the target, and completes the transfer.
 fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, third: &mut Desk) {
     let (a, b, c) = (caller.extension, called.extension, third.extension);
-    println!("{b} passes {a} on to {c}, after a word:");
+    println!("{b} transfers {a} to {c} after a consultation:");
     talk(caller, called);
     let before = caller.tenths_of(MUSIC_HZ);
     called.asking().hold();
@@ -248,7 +248,7 @@ fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thi
 /// phone then keeps ringing for the first.
 fn connects_too_early(exchange: &mut Exchange, first: &mut Desk, second: &mut Desk, idle: &mut Desk) {
     let (a, b) = (first.extension, second.extension);
-    println!("{SIPP} connects {a} with {b}, where it still rings:");
+    println!("{SIPP} transfers {a} to {b}, which is still ringing:");
     let secret = exchange.cluster.password(SIPP);
     let login = authentication(SIPP, &secret);
     let place = SocketAddr::from(([127, 0, 0, 84], 5_060));
@@ -259,7 +259,7 @@ fn connects_too_early(exchange: &mut Exchange, first: &mut Desk, second: &mut De
         .timeout(DEADLINE)
         .start();
     first.answer();
-    eventually(DEADLINE, "it rings for the first phone", || {
+    eventually(DEADLINE, "the transfer is in progress", || {
         let calls = exchange.cluster.any_api().list("/v1/calls")?;
         calls.iter().any(|call| call["state"] == "transferring").then_some(())
     });
@@ -320,11 +320,11 @@ fn encrypted_phones_of_three_makers_talk_while_a_node_dies() {
     let mut exchange = Exchange {
         cluster: Cluster::start_with("office.toml", |folder| {
             let file = folder.join("office.toml");
-            let site = std::fs::read_to_string(&file).expect("the site is there");
+            let site = std::fs::read_to_string(&file).expect("readable site file");
             let range = "range = \"1011-1020\"\n";
             assert!(site.contains(range));
             let site = site.replace(range, &format!("{range}secure = \"wanted\"\n"));
-            std::fs::write(file, site).expect("a temporary folder");
+            std::fs::write(file, site).expect("writable directory");
         }),
         seen: BTreeSet::new(),
     };
@@ -337,9 +337,9 @@ fn encrypted_phones_of_three_makers_talk_while_a_node_dies() {
     pjsip.hang_up();
     baresip.is_let_go();
     let call = talk_in_secret(&exchange, linphone, pjsip);
-    let node = node_number(&call["node"]).expect("a node has it");
+    let node = node_number(&call["node"]).expect("the call has an owner");
     exchange.cluster.kill(node);
-    println!("node {node}, which has the call, is killed");
+    println!("node {node}, which owns the call, is killed");
     hear_each_other(linphone, pjsip);
     let panics = exchange.cluster.panics();
     assert!(panics.is_empty(), "{panics:#?}");

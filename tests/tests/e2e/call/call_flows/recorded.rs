@@ -7,16 +7,16 @@ use super::Flow;
 use super::house::{CALLER_HZ, FIRST_HZ, House, ends, hear_each_other, outsider};
 
 pub(super) fn flows() -> Vec<Flow> {
-    vec![Flow::new("a caller refuses the recording", refuses)]
+    vec![Flow::new("caller opts out of recording", refuses)]
 }
 
 fn refuses(house: &House) {
     let (caller, called) = (outsider("5552011"), house.phone("1523", FIRST_HZ));
     let call = caller.call(house.at(0), "4192");
-    let other = called.incoming(0, DEADLINE).expect("it rings there");
+    let other = called.incoming(0, DEADLINE).expect("the callee rings");
     call.audio().watch_for(GREETING_HZ);
     other.answer();
-    eventually(DEADLINE, "the caller is told", || call.audio().watched_at());
+    eventually(DEADLINE, "the recording announcement plays", || call.audio().watched_at());
     hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
     house.recording_is("5552011", "on");
     call.audio().dial("9");

@@ -10,11 +10,11 @@ use crate::failover::reinvite::{answers, hears};
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![
-        Flow::new("back from a phone that is dead", back_from_dead_phone),
-        Flow::new("back after each refusal", back_after_each_refusal),
-        Flow::new("back from a party that was asked", back_from_party_asked),
-        Flow::new("given up while it rings", given_up_while_it_rings),
-        Flow::new("back to the agent and to the queue", back_to_the_queue),
+        Flow::new("recall from an unresponsive target", back_from_dead_phone),
+        Flow::new("call resumes after each failed transfer", back_after_each_refusal),
+        Flow::new("semi-attended transfer is declined", back_from_party_asked),
+        Flow::new("transferee hangs up while the target rings", given_up_while_it_rings),
+        Flow::new("recall to the agent, then to the queue", back_to_the_queue),
     ]
 }
 
@@ -24,8 +24,8 @@ fn outcome(own: &Call, before: usize) -> u16 {
         let mut new = view.reports.values().skip(before);
         new.any(|status| *status >= 200)
     });
-    let told = told.expect("the phone is told how it went").reports;
-    told.into_values().next_back().expect("it was told")
+    let told = told.expect("a final NOTIFY arrives").reports;
+    told.into_values().next_back().expect("a status")
 }
 
 /// The callee tries every kind of unreachable transfer target, and the call continues after each.
@@ -36,7 +36,7 @@ fn back_after_each_refusal(house: &House) {
     let [parked, parks] = talk(&third, &called, house.at(0));
     assert_eq!(parks.refer("7190"), Some(202));
     parks.hang_up();
-    hears(&parked, MUSIC_HZ, "the party at the parking place");
+    hears(&parked, MUSIC_HZ, "the parked party");
     third.set_policy(Policy::Refuse(603));
     let [call, own] = talk(&caller, &called, house.at(1));
     let refusals = [
@@ -78,7 +78,7 @@ fn back_from_dead_phone(house: &House) {
     own.hang_up();
     hears(&call, MUSIC_HZ, "the caller");
     let back = called.incoming(1, DEADLINE);
-    let back = back.expect("the phone rings that passed the caller on");
+    let back = back.expect("the transferor is recalled");
     let invite = back.peer_message();
     let shown = invite.header("From").unwrap_or_default();
     assert!(shown.contains("Back: 1404"), "{shown}");
@@ -116,8 +116,8 @@ fn back_from_party_asked(house: &House) {
     let consult = called.call(house.at(3), "1409");
     consult.wait(DEADLINE, |view| view.phase == Phase::Ringing).expect("it rings");
     assert_eq!(own.refer_to(&consult), Some(202));
-    consult.ended(DEADLINE).expect("the other call is over");
-    let rings = third.incoming(0, DEADLINE).expect("it rings on for the caller");
+    consult.ended(DEADLINE).expect("the consultation call ends");
+    let rings = third.incoming(0, DEADLINE).expect("the target keeps ringing for the caller");
     rings.hang_up();
     assert_eq!(outcome(&own, 0), 486);
     assert_eq!(own.resume(), Some(200));
@@ -130,12 +130,12 @@ fn given_up_while_it_rings(house: &House) {
     let [caller, called, third] = house.three(["1410", "1411", "1412"]);
     let [call, own] = talk(&caller, &called, house.at(5));
     assert_eq!(own.refer("1412"), Some(202));
-    let rings = third.incoming(0, DEADLINE).expect("it rings there");
+    let rings = third.incoming(0, DEADLINE).expect("the target rings");
     assert_eq!((call.hold(), call.resume()), (Some(200), Some(200)));
     call.audio().forget();
     hears(&call, MUSIC_HZ, "the caller after a hold");
     ends(&call, &rings);
-    own.ended(DEADLINE).expect("the phone is let go that asked");
+    own.ended(DEADLINE).expect("the transferor is released");
     let record = house.record("1410", "1411");
     assert_eq!(record["transfers"][0]["status"], 487, "{record:#}");
     assert_eq!(record["disposition"], "answered", "{record:#}");

@@ -11,17 +11,17 @@ use crate::failover::reinvite::hears;
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![
-        Flow::new("forwarded by the exchange", forwarded_by_the_exchange),
-        Flow::new("found in turn", found_in_turn),
-        Flow::new("forwarded by the phone", forwarded_by_the_phone),
-        Flow::new("all calls forwarded, then none wanted", all_forwarded),
-        Flow::new("picked up by a colleague", picked_up),
-        Flow::new("called again when the talk is over", called_again),
-        Flow::new("begun by a program", begun_by_program),
-        Flow::new("a word with a colleague, and back", consultation_hold),
+        Flow::new("forwarding by the PBX", forwarded_by_the_exchange),
+        Flow::new("find-me", found_in_turn),
+        Flow::new("forwarding by the phone", forwarded_by_the_phone),
+        Flow::new("unconditional forwarding, then do not disturb", all_forwarded),
+        Flow::new("call pickup", picked_up),
+        Flow::new("automatic redial", called_again),
+        Flow::new("click to dial", begun_by_program),
+        Flow::new("consultation hold", consultation_hold),
         Flow::new("both sides hold", both_hold),
-        Flow::new("a second call during a talk", call_waiting),
-        Flow::new("an extension that may not call outside", outgoing_screening),
+        Flow::new("call waiting", call_waiting),
+        Flow::new("outgoing call screening", outgoing_screening),
     ]
 }
 
@@ -34,7 +34,7 @@ fn consultation_hold(house: &House) {
     let [consult, asked] = talk(&called, &third, house.at(1));
     ends(&consult, &asked);
     call.audio().forget();
-    hears(&call, MUSIC_HZ, "the caller is on hold still");
+    hears(&call, MUSIC_HZ, "the caller, still on hold");
     assert_eq!(own.resume(), Some(200));
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     ends(&call, &own);
@@ -62,7 +62,7 @@ fn call_waiting(house: &House) {
     let [caller, called, other] = house.three(["1426", "1427", "1428"]);
     let [call, own] = talk(&caller, &called, house.at(2));
     let second = other.call(house.at(3), "1427");
-    let rings = called.incoming(1, DEADLINE).expect("it rings beside the talk");
+    let rings = called.incoming(1, DEADLINE).expect("the second call rings");
     assert_eq!(own.hold(), Some(200));
     rings.answer();
     assert!(second.answered(DEADLINE), "{:?}", second.view());
@@ -102,8 +102,8 @@ fn forwarded_by_the_exchange(house: &House) {
     goes_on_to(&caller, (&busy, "user-busy"), house, "1431");
     called.set_policy(Policy::Ring);
     goes_on_to(&caller, (&late, "no-answer"), house, "1431");
-    let rang = called.incoming(1, DEADLINE).expect("it rang here first");
-    rang.ended(DEADLINE).expect("for two seconds");
+    let rang = called.incoming(1, DEADLINE).expect("the callee rang first");
+    rang.ended(DEADLINE).expect("ringing stops after two seconds");
     // Unregister at the server where it registered: elsewhere this would only be a check of that server.
     assert_eq!(called.register(house.at(1431), 0), Some(200));
     goes_on_to(&caller, (&gone, "unavailable"), house, "1431");
@@ -125,16 +125,16 @@ fn all_forwarded(house: &House) {
     house.command(&["extension", "dnd", "1468", "on"]);
     let refused = caller.call(house.at(0), "1468").ended(DEADLINE);
     assert_eq!(refused.and_then(|view| view.status), Some(486));
-    assert!(called.calls().is_empty(), "it rang all the same");
+    assert!(called.calls().is_empty(), "the callee must not ring");
 }
 
 /// §2.12: two phones ring sequentially until one answers.
 fn found_in_turn(house: &House) {
     let [caller, first, second] = house.three(["1472", "1470", "1471"]);
     let call = caller.call(house.at(1), "601");
-    let rang = first.incoming(0, DEADLINE).expect("the first one rings");
-    rang.ended(DEADLINE).expect("for two seconds");
-    let taken = second.incoming(0, DEADLINE).expect("then the second one");
+    let rang = first.incoming(0, DEADLINE).expect("the first phone rings");
+    rang.ended(DEADLINE).expect("ringing stops after two seconds");
+    let taken = second.incoming(0, DEADLINE).expect("the second phone rings");
     taken.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     hear_each_other([(&call, CALLER_HZ), (&taken, LAST_HZ)]);
@@ -145,7 +145,7 @@ fn found_in_turn(house: &House) {
 fn picked_up(house: &House) {
     let [caller, called, colleague] = house.three(["1473", "1474", "1475"]);
     let call = caller.call(house.at(2), "1474");
-    let rings = called.incoming(0, DEADLINE).expect("it rings there");
+    let rings = called.incoming(0, DEADLINE).expect("the callee rings");
     // Pickup is refused until the call has rung for a second.
     let taken = eventually(DEADLINE, "the call is picked up", || {
         let taken = colleague.call(house.at(3), "*81474");
@@ -166,9 +166,9 @@ fn called_again(house: &House) {
     assert_eq!(busy.and_then(|view| view.status), Some(486));
     let mut lamp = house.lamp("1476");
     assert_eq!(lamp.subscribe("1477", "dialog", 600).status(), Some(200));
-    lamp.shows(Light::Talks, DEADLINE).expect("it is told of the talk");
+    lamp.shows(Light::Talks, DEADLINE).expect("BLF shows busy");
     ends(&call, &own);
-    lamp.shows(Light::Free, DEADLINE).expect("and of its end");
+    lamp.shows(Light::Free, DEADLINE).expect("BLF shows idle");
     assert_eq!(lamp.renew(0).status(), Some(200));
     called.set_policy(Policy::Ring);
     let [call, own] = talk(&caller, &called, house.at(5));
@@ -180,9 +180,9 @@ fn begun_by_program(house: &House) {
     let caller = house.phone("1479", CALLER_HZ);
     let called = house.phone("1480", FIRST_HZ);
     house.command(&["call", "dial", "1479", "1480"]);
-    let own = caller.incoming(0, DEADLINE).expect("the phone rings first");
+    let own = caller.incoming(0, DEADLINE).expect("the caller rings first");
     own.answer();
-    let rings = called.incoming(0, DEADLINE).expect("then the other side");
+    let rings = called.incoming(0, DEADLINE).expect("then the callee rings");
     rings.answer();
     hear_each_other([(&own, CALLER_HZ), (&rings, FIRST_HZ)]);
     ends(&rings, &own);
@@ -193,12 +193,12 @@ fn outgoing_screening(house: &House) {
     let barred = house.phone("1460", CALLER_HZ);
     let colleague = house.phone("1439", FIRST_HZ);
     let refused = barred.call(house.at(4), "95552002").ended(DEADLINE);
-    let refused = refused.expect("it is refused");
+    let refused = refused.expect("the call is rejected");
     assert_eq!(refused.status, Some(403), "{refused:?}");
     let [call, other] = talk(&barred, &colleague, house.at(5));
     assert_eq!(call.refer("95552002"), Some(202));
     call.wait(DEADLINE, |view| view.reports.values().next_back() == Some(&403))
-        .expect("the phone is told that it may not");
+        .expect("the transfer is rejected with 403");
     hear_each_other([(&call, CALLER_HZ), (&other, FIRST_HZ)]);
     ends(&other, &call);
 }

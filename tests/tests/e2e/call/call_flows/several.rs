@@ -21,12 +21,12 @@ const TRIES: usize = 5;
 
 pub(super) fn flows() -> Vec<Flow> {
     vec![
-        Flow::new("three talk after a code", by_code),
-        Flow::new("three talk by command, then four", by_command),
-        Flow::new("three talk by the button of a phone", by_button),
-        Flow::new("a conference room at several nodes", in_a_room),
-        Flow::new("a conference room with a PIN", behind_a_pin),
-        Flow::new("a supervisor listens, whispers and takes over", listens),
+        Flow::new("three-way call by feature code", by_code),
+        Flow::new("three-way, then four-way call by command", by_command),
+        Flow::new("three-way call by the phone's conference button", by_button),
+        Flow::new("conference room across nodes", in_a_room),
+        Flow::new("conference room with a PIN", behind_a_pin),
+        Flow::new("supervisor monitors, whispers, barges in and takes over", listens),
     ]
 }
 
@@ -76,7 +76,7 @@ fn by_command(house: &House) {
     let three = [(&call, CALLER_HZ), (&own, FIRST_HZ), (&asked, LAST_HZ)];
     all_hear(&three);
     house.command(&["call", "join", &id, "1506"]);
-    let added = fourth.incoming(0, DEADLINE).expect("another one is called");
+    let added = fourth.incoming(0, DEADLINE).expect("the fourth party is called");
     added.answer();
     all_hear(&[&three[..], &[(&added, MORE_HZ)]].concat());
     call.hang_up();
@@ -118,14 +118,14 @@ fn in_a_room(house: &House) {
         call
     };
     let first = enters(&one, 0);
-    hears(&first, MUSIC_HZ, "the first one waits");
+    hears(&first, MUSIC_HZ, "the first participant, alone");
     let others = [enters(&two, 2), enters(&three, 4)];
     let tones = [(&first, CALLER_HZ), (&others[0], FIRST_HZ), (&others[1], LAST_HZ)];
     all_hear(&tones);
     others[0].hang_up();
     hear_each_other([(&first, CALLER_HZ), (&others[1], LAST_HZ)]);
     first.hang_up();
-    hears(&others[1], MUSIC_HZ, "the last one waits");
+    hears(&others[1], MUSIC_HZ, "the last participant, alone");
     let again = enters(&outside, 1);
     hear_each_other([(&others[1], LAST_HZ), (&again, CALLER_HZ)]);
     again.hang_up();
@@ -149,12 +149,12 @@ fn behind_a_pin(house: &House) {
     let first = comes(&one, 1, &[]);
     // In-band DTMF is accepted even though telephone-event was negotiated.
     first.audio().dial_inband("2468");
-    hears(&first, MUSIC_HZ, "the first one waits");
+    hears(&first, MUSIC_HZ, "the first participant, alone");
     let second = comes(&two, 3, &["1111"]);
     second.audio().dial("2468#");
     hear_each_other([(&first, CALLER_HZ), (&second, FIRST_HZ)]);
     let turned_away = comes(&stranger, 5, &["1111", "2222", "3333"]);
-    let told = turned_away.ended(DEADLINE).expect("after three wrong ones");
+    let told = turned_away.ended(DEADLINE).expect("disconnected after three wrong PINs");
     assert!(told.ended_by_peer, "{told:?}");
     hear_each_other([(&first, CALLER_HZ), (&second, FIRST_HZ)]);
     second.hang_up();
@@ -167,7 +167,7 @@ fn listens(house: &House) {
     let [call, own] = talk(&caller, &called, house.at(2));
     let id = house.call_of("1513");
     house.command(&["call", "listen", &id, "--at", "1515"]);
-    let ear = supervisor.incoming(0, DEADLINE).expect("that phone is called");
+    let ear = supervisor.incoming(0, DEADLINE).expect("the supervisor is called");
     hears_only(&ear, &[CALLER_HZ, FIRST_HZ], &[LAST_HZ]);
     hears_only(&call, &[FIRST_HZ], &[CALLER_HZ, LAST_HZ]);
     hears_only(&own, &[CALLER_HZ], &[FIRST_HZ, LAST_HZ]);
@@ -179,7 +179,7 @@ fn listens(house: &House) {
     house.command(&["call", "barge", &id, "--at", "1515"]);
     all_hear(&[(&call, CALLER_HZ), (&own, FIRST_HZ), (&ear, LAST_HZ)]);
     house.command(&["call", "listen", &id, "--at", "1515", "--take-over"]);
-    own.ended(DEADLINE).expect("the called phone is let go");
+    own.ended(DEADLINE).expect("the callee is released");
     hear_each_other([(&call, CALLER_HZ), (&ear, LAST_HZ)]);
     ends(&call, &ear);
 }
@@ -202,13 +202,13 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
         let asked = Instant::now();
         house.command(&["call", "listen", &id, "--at", "1522"]);
         let ear = supervisor.incoming(tries, DEADLINE);
-        let ear = ear.expect("that phone is called");
+        let ear = ear.expect("the supervisor is called");
         ear.audio().watch_for(FIRST_HZ);
         let heard = eventually(DEADLINE, "the agent is heard", || ear.audio().watched_at());
         let after = heard - asked;
         ear.hang_up();
         let since = format!("{id} at 1522 since ");
-        eventually(DEADLINE, "the audit trail has the end", || {
+        eventually(DEADLINE, "the end of monitoring is audited", || {
             let ended = house.audit().into_iter().filter(|[what, on]| {
                 let is_own = on.starts_with(&since) && on.ends_with(", with 1521 and coached");
                 what == "call listen ended" && is_own

@@ -77,18 +77,18 @@ impl Case {
         let to = match (self.to, self.how) {
             (To::Colleague, _) => "a colleague",
             (To::Queue, _) => "a queue",
-            (To::Outside, _) => "a number outside",
-            (To::Place, How::Blind) => "a parking place",
+            (To::Outside, _) => "an external number",
+            (To::Place, How::Blind) => "a parking slot",
             (To::Place, How::Rings) => "a ring group",
             (To::Place, How::Asked) => "a parked party",
         };
         let how = match self.how {
-            How::Blind => "without a word",
-            How::Rings => "while it rings",
-            How::Asked => "after a word",
+            How::Blind => "blind",
+            How::Rings => "semi-attended",
+            How::Asked => "attended",
         };
-        let ends = if self.customer_ends { "the customer" } else { "the other" };
-        format!("passed on to {to} {how}, {ends} ends")
+        let ends = if self.customer_ends { "the customer" } else { "the target" };
+        format!("{how} transfer to {to}, {ends} hangs up")
     }
 
     /// This case's number or name with the given prefix.
@@ -146,9 +146,9 @@ impl Case {
         hear_each_other([(&call, CALLER_HZ), (&third, LAST_HZ)]);
         if self.customer_ends {
             own.wait(DEADLINE, |view| view.reports.values().next_back() == Some(&200))
-                .expect("the agent's phone is told that it went well");
+                .expect("the agent's phone is notified of success");
         }
-        let left = own.ended(DEADLINE).expect("the agent's phone is let go");
+        let left = own.ended(DEADLINE).expect("the agent is released");
         if self.customer_ends {
             ends(&call, &third);
         } else {
@@ -163,7 +163,7 @@ impl Case {
         let [waits, own] = talk(&phones.colleague, &phones.agent, house.at(self.number + 1));
         assert_eq!(own.refer(&self.own(PLACE)), Some(202));
         own.hang_up();
-        hears(&waits, MUSIC_HZ, "the party that is parked first");
+        hears(&waits, MUSIC_HZ, "the party parked beforehand");
         waits
     }
 
@@ -180,7 +180,7 @@ impl Case {
                 rings.unwrap_or_else(|| {
                     let calls = phones.agent.calls();
                     let views: Vec<View> = calls.iter().map(Call::view).collect();
-                    panic!("{} rings {after} times; the agent: {views:?}", self.dialled())
+                    panic!("{} did not get call {after}; the agent's calls: {views:?}", self.dialled())
                 })
             }
         }
@@ -207,7 +207,7 @@ impl Case {
             if self.to != To::Place {
                 return (at, answered(0));
             }
-            hears(call, MUSIC_HZ, "the customer who is parked");
+            hears(call, MUSIC_HZ, "the parked customer");
             let third = phones.colleague.call(house.at(self.number + 2), &to);
             assert!(third.answered(DEADLINE), "{:?}", third.view());
             return (at, third);
@@ -220,15 +220,15 @@ impl Case {
         let consult = phones.agent.call(house.at(place), &to);
         let (at, third) = if self.how == How::Rings {
             let first = self.rings(house, phones, 0);
-            consult.wait(DEADLINE, |view| view.phase != Phase::Calling).expect("the agent hears it ring");
+            consult.wait(DEADLINE, |view| view.phase != Phase::Calling).expect("the consultation call progresses");
             let at = agreed(own.refer_to(&consult));
             if self.to != To::Queue && house.is_one_node(self.number, place) {
-                consult.ended(DEADLINE).expect("the agent's other call is over");
-                assert_eq!(first.view().phase, Phase::Ringing, "it rings on");
+                consult.ended(DEADLINE).expect("the consultation call ends");
+                assert_eq!(first.view().phase, Phase::Ringing, "the target keeps ringing");
                 first.answer();
                 (at, first)
             } else {
-                first.ended(DEADLINE).expect("it rings for the agent no more");
+                first.ended(DEADLINE).expect("the consultation stops ringing");
                 (at, answered(1))
             }
         } else {
@@ -237,7 +237,7 @@ impl Case {
             hear_each_other([(&consult, FIRST_HZ), (&third, LAST_HZ)]);
             (agreed(own.refer_to(&consult)), third)
         };
-        consult.ended(DEADLINE).expect("the agent's other call is over");
+        consult.ended(DEADLINE).expect("the consultation call ends");
         for rang in phones.neighbour.iter().flat_map(Phone::calls) {
             rang.ended(DEADLINE).expect("the group stops ringing");
         }
@@ -307,7 +307,7 @@ impl Case {
         }
         let passed_on = &record["segments"][self.before().len() - 1];
         assert_eq!(passed_on["ended_by"], agent, "{record:#}");
-        let whole = record["talk_ms"].as_u64().expect("a talk is recorded");
+        let whole = record["talk_ms"].as_u64().expect("the CDR has talk time");
         let ms = |value: &Value| value.as_u64().unwrap_or_default();
         let (own, others, last) = match &consult {
             Some(consult) if self.goes_over() => {
@@ -333,13 +333,13 @@ impl Case {
                 (own, whole - own, &record)
             }
         };
-        let parts = last["segments"].as_array().expect("a call has parts");
+        let parts = last["segments"].as_array().expect("the CDR has segments");
         let ended_by = if self.customer_ends { self.own(CUSTOMER) } else { self.receiver() };
         let last = parts.last().expect("the customer talked");
         assert_eq!(last["ended_by"], ended_by, "{last:#}");
 
         assert_eq!(house.talk_ms(&agent), own, "{record:#}");
-        let talked = u64::try_from(talked.as_millis()).expect("not long");
+        let talked = u64::try_from(talked.as_millis()).expect("fits in u64");
         assert!(own.abs_diff(talked) < NEAR_MS, "{own} ms, not {talked} ms");
         if self.to != To::Outside {
             assert_eq!(house.talk_ms(&self.receiver()), others, "{record:#}");

@@ -49,7 +49,7 @@ impl Fixture {
     pub fn empty(format: &str) -> Self {
         Self {
             format: format.to_owned(),
-            folder: tempfile::tempdir().expect("a temporary folder"),
+            folder: tempfile::tempdir().expect("temp dir"),
             clock: Vec::new(),
             _network: Network::own(),
         }
@@ -111,7 +111,7 @@ impl Fixture {
     }
 
     pub fn write(&self, name: &str, text: &str) {
-        std::fs::write(self.path(name), text).expect("a temporary folder");
+        std::fs::write(self.path(name), text).expect("writable directory");
     }
 
     pub fn node_file(&self, home: &str, number: u64) -> PathBuf {

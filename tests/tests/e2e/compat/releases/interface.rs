@@ -212,7 +212,7 @@ fn accepts(command: &str, flag: &str) -> bool {
 
 /// The daemon's error when `section.key` is set to a table, which no key accepts.
 fn node_key_error(key: &str) -> String {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let variable = format!("STROWGER__{}", key.replace('.', "__").to_uppercase());
     let mut command = programs::strowgerd();
     command.env(variable, "{}").args(["run", "--config"]);

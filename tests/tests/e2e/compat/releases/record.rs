@@ -58,7 +58,7 @@ fn record(format: &str) {
     let mut fixture = Fixture::empty(format);
     assert!(!fixture.committed("").exists(), "a recorded fixture is never replaced");
     // RocksDB writes the host name into its SST files.
-    unshare(CloneFlags::CLONE_NEWUTS).expect("recording needs the right to create namespaces");
+    unshare(CloneFlags::CLONE_NEWUTS).expect("recording needs permission to create namespaces");
     fixture.run("hostname", "fixture");
     servers::serve_http();
     fixture.set_clock(FRIDAY);

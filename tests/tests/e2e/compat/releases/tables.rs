@@ -34,7 +34,7 @@ pub type Counts<'a> = BTreeMap<&'a str, u64>;
 /// The names of `Table::ALL`, from the sources.
 pub fn declared() -> Vec<String> {
     let file = programs::repository().join("cluster/port/src/lib.rs");
-    let text = std::fs::read_to_string(file).expect("the sources are there");
+    let text = std::fs::read_to_string(file).expect("readable source file");
     let (_, tables) = text.split_once("\ntables! {").expect("the declaration");
     let lines = tables.lines().take_while(|line| *line != "}");
     lines

@@ -54,7 +54,7 @@ fn phone(user: &str, server: SocketAddr) -> Phone {
 fn dial(phone: &Phone, server: SocketAddr, code: &str) -> Option<String> {
     let call = phone.call(server, code);
     let done = call.answered(DEADLINE) && call.ended(DEADLINE).is_some_and(|v| v.ended_by_peer);
-    (!done).then(|| format!("{code} by way of {server}: {:?}", call.view()))
+    (!done).then(|| format!("{code} via {server}: {:?}", call.view()))
 }
 
 impl Centre {
@@ -73,7 +73,7 @@ impl Centre {
             Waiter { from, call, began: Instant::now(), _phone: phone }
         });
         let waiters = waiters.collect();
-        let steady = eventually(DEADLINE, "the agents are where they should be", || {
+        let steady = eventually(DEADLINE, "the agents reach their initial states", || {
             let rows = steady(cluster, 1)?;
             let states: Vec<&str> = rows.iter().filter_map(|row| row["state"].as_str()).collect();
             (states == ["paused", "signed_out", "ready", "ready"]).then_some(rows)
@@ -135,7 +135,7 @@ impl Centre {
         for server in &self.servers {
             let status = self.registers.register(*server, 600);
             let holders = cluster.any_api().list("/v1/nodes");
-            assert_eq!(status, Some(200), "by way of {server}: {holders:#?}");
+            assert_eq!(status, Some(200), "via {server}: {holders:#?}");
         }
     }
 
@@ -153,7 +153,7 @@ impl Centre {
             let at = within_time(DEADLINE, served);
             if at.is_none() || at < before || waiter.call.ended(DEADLINE).is_none() {
                 let view = waiter.call.view();
-                wrong.push(format!("{} was not served in turn: {view:?}", waiter.from));
+                wrong.push(format!("{} was not served in order: {view:?}", waiter.from));
             }
             before = at;
         }

@@ -186,7 +186,7 @@ fn typing_pictures_and_departure_reach_the_other_screen() {
     agent.shows_in(DEADLINE, "#presence", "Waiting for a reply");
     agent.click("#accept");
     let preview = format!("{}?.width", element(&widget("canvas")));
-    eventually(DEADLINE, "both sides see the picture", || {
+    eventually(DEADLINE, "both sides see the image", || {
         (visitor.run(&preview) == 240 && agent.run("document.querySelector('#transcript img')?.naturalWidth") == 300)
             .then_some(())
     });

@@ -26,7 +26,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     let path = visitor.path();
     let presence = || third.get(&path).expect("a survivor").json["presence"].clone();
     let agent = || third.list("/v1/agents").expect("a survivor").remove(0);
-    eventually(DEADLINE, "the agent chats", || (agent()["chats"] == 1).then_some(()));
+    eventually(DEADLINE, "the agent has the chat", || (agent()["chats"] == 1).then_some(()));
 
     // Both clients reconnect later than their default timeouts allow.
     cluster.kill(leader);
@@ -46,7 +46,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     visitor.write(&json!({"type": "page", "url": "https://shop.example/cart?token=1"}));
     visitor.write(&json!({"type": "typing", "typing": true}));
     let expected = json!({"gone_at": null, "page": "https://shop.example/cart", "typing": true});
-    eventually(DEADLINE, "the hints arrive", || (presence() == expected).then_some(()));
+    eventually(DEADLINE, "the page and typing updates arrive", || (presence() == expected).then_some(()));
     ureq::put(format!("{}{path}/typing", third.base()))
         .header("authorization", format!("Bearer {}", token.trim()))
         .send_json(json!({"typing": true}))
@@ -56,7 +56,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     }
 
     drop((visitor, stream));
-    eventually(DEADLINE, "both have gone", || {
+    eventually(DEADLINE, "both are disconnected", || {
         (presence()["gone_at"].is_string() && agent()["inbox_connected"] == false).then_some(())
     });
     assert_eq!(agent()["state"], "no_phone");

@@ -36,7 +36,7 @@ fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     assert_eq!([&paused["due"], &paused["done"]], [6, 2]);
     send(cluster, "deferred", "deferred");
     provider.run("rm quota");
-    eventually(DEADLINE, "all are reached", || campaign().filter(|campaign| campaign["reached"] == 8));
+    eventually(DEADLINE, "all recipients are reached", || campaign().filter(|campaign| campaign["reached"] == 8));
     assert_eq!(provider.sent().len(), 8);
     // The first rejection starts a new SMTP session.
     provider.run(r#"test "$(xargs <logins)" = 'relay relay'"#);

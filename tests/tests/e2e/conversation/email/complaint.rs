@@ -71,7 +71,7 @@ const DAY_S: u64 = 86_400;
 static FIRST_DAY: LazyLock<Moment> = LazyLock::new(|| {
     let today = Moment { s: Moment::real().s / DAY_S * DAY_S + 10 * 3_600 };
     let mut days = (1..=3).map(|n| today.plus(n * DAY_S));
-    days.find(|day| day.date()[..7] == day.plus(2 * DAY_S).date()[..7]).expect("a month is longer")
+    days.find(|day| day.date()[..7] == day.plus(2 * DAY_S).date()[..7]).expect("a month is longer than three days")
 });
 
 #[test]

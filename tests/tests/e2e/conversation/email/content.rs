@@ -34,7 +34,7 @@ pub fn images_and_originals_are_served(cluster: &Cluster, provider: &Provider) {
     let [image, original] = [field(&message["attachments"][0], "id"), field(&message, "original")]
         .map(|id| path(&message, &format!("/attachments/{id}")));
     assert_eq!(api.download(&format!("{image}/preview")).expect("an image"), b"GIF89a");
-    assert_eq!(api.download(&original).expect("kept"), raw.as_bytes());
+    assert_eq!(api.download(&original).expect("stored"), raw.as_bytes());
     assert_eq!(api.get(&format!("{original}/preview")).expect("a response").status, 404);
 }
 

@@ -86,7 +86,7 @@ fn neither_a_draft_nor_an_unread_message_is_lost() {
     page.click("#thread-pending");
     page.shows(DEADLINE, "has a new message");
     page.click("#unread-below");
-    super::eventually(DEADLINE, "it is read", || (!page.text().contains("Show the new message")).then_some(()));
+    super::eventually(DEADLINE, "the message is marked as read", || (!page.text().contains("Show the new message")).then_some(()));
     page.click("#thread-pending");
     page.shows(DEADLINE, "· Pending");
 }

@@ -39,7 +39,7 @@ fn old_mail_becomes_history_across_a_failover() {
     let actors = cluster.command_list(&["actor", "list"]);
     let actor = actors.iter().find(|actor| actor["kind"] == "connector").expect("listed");
     import_when(&cluster, |one| one["imported"] != 0);
-    cluster.kill(node_number(&actor["node"]).expect("placed"));
+    cluster.kill(node_number(&actor["node"]).expect("the actor has a node"));
     provider.deliver(mail("pills", "X-Spam-Flag: YES\n", "cheap"));
     provider.deliver(mail("vip", "", "urgent"));
     // The history import dates "recent" by its `Date` header, since it has no `Received`.

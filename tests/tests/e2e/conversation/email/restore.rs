@@ -63,7 +63,7 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
     assert!(!texts().contains("where is my order"));
 
     succeed(cli("restore resume email:support"));
-    let imported = eventually(DEADLINE, "Bob's mail returns", || {
+    let imported = eventually(DEADLINE, "Bob's mail is re-imported", || {
         Some(texts()).filter(|all| all.contains("may have been answered"))
     });
     assert!(imported.contains("where is my order") && !imported.contains("forget me"), "{imported}");

@@ -102,7 +102,7 @@ impl Shift {
         self.page.type_text("carol@example.org");
         self.page.click("#submit");
         let expected = json!([["bob@example.org", "dan@example.org"], ["carol@example.org"]]);
-        eventually(DEADLINE, "everybody has one copy", || {
+        eventually(DEADLINE, "each recipient has one copy", || {
             let sent: Value = self.provider.sent().iter().map(|one| one["rcpt_to"].clone()).collect();
             (sent == expected).then_some(())
         });

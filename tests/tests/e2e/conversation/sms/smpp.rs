@@ -39,7 +39,7 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
     expect_alarm(&cluster, "part 2 of 3: message queue full");
     acknowledged_parts_survive_their_node(&mut cluster, &smsc);
     smsc.script(number, &json!([0]));
-    eventually(DEADLINE, "the successor continues the text", || {
+    eventually(DEADLINE, "sending resumes after failover", || {
         // The retry is refused unless the node crashed during a probe and left the message's status unknown.
         cluster.command(&["interaction", "retry", &id, "1"]);
         (smsc.submitted("to", number).len() > 1).then_some(())
@@ -88,7 +88,7 @@ fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
     smsc.deliver("main", number, json!({ "message_payload": "你好 😀", "data_coding": 8 }));
     expect(cluster, number, "text", &["5€ @ [ü]", "你好 😀"]);
     let list = cli(cluster, &["interaction", "list", "--channel", "sms", "--agent", "amy"]);
-    let id = list[0]["id"].as_str().expect("amy has it");
+    let id = list[0]["id"].as_str().expect("assigned to amy");
     cli(cluster, &["interaction", "reply", id, &"€".repeat(81)]);
     expect(cluster, number, "status", &["received", "received", "delivered"]);
     assert_eq!(texts(&smsc.submitted("to", number)), ["€".repeat(76), "€".repeat(5)]);
@@ -172,7 +172,7 @@ fn acknowledged_parts_survive_their_node(cluster: &mut Cluster, smsc: &Smsc) {
     smsc.deliver("main", number, part(2, "de006587"));
     let actors = cluster.command_list(&["actor", "list"]);
     let actor = actors.iter().find(|actor| actor["id"] == "sms:main").expect("a connector");
-    cluster.kill(node_number(&actor["node"]).expect("it runs"));
+    cluster.kill(node_number(&actor["node"]).expect("the actor has a node"));
     for (index, hex) in [(1, "4e2dd83d"), (1, "4e2dd83d"), (2, "de006587")] {
         smsc.deliver("main", number, part(index, hex));
     }

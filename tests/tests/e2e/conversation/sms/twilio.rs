@@ -11,7 +11,7 @@ use crate::outbound::agentless::start_text_campaign;
 
 pub(super) fn opt_outs_and_opt_ins(cluster: &Cluster, smsc: &Smsc) {
     let expect_listed = |number: &str, is_listed: bool| {
-        eventually(DEADLINE, "the DNC list follows", || {
+        eventually(DEADLINE, "the DNC list is updated", || {
             (cli(cluster, &["dnc", "list"]).to_string().contains(number) == is_listed).then_some(())
         });
     };

@@ -87,7 +87,7 @@ fn queue_actions(phones: &Phones, panel: &mut Client) {
     panel.event("QueueMemberAdded queue=other paused=0");
     panel.ok(&format!("QueuePenalty Queue=MAIN Interface={LOCAL} Penalty=5"));
     panel.event("QueueMemberPenalty queue=main penalty=5");
-    assert_eq!(panel.list("CoreShowChannels").len(), 1, "nobody rings");
+    assert_eq!(panel.list("CoreShowChannels").len(), 1, "a paused member must not ring");
     panel.ok(&format!("QueuePause Queue=main Interface={LOCAL} Paused=false"));
     let dial = phones.answer(panel, "1001");
     assert!(panel.list("Status").iter().all(|item| item["dnid"] == "4000"));

@@ -36,7 +36,7 @@ fn calls_match_asterisks_trace() {
     let phones = Phones::of(&cluster);
     let mut client = Client::login(follower(&cluster), cluster.token());
     let mut seen = compare("Strowger", &mut client, &phones);
-    let log = eventually(DEADLINE, "the sign-out is logged", || {
+    let log = eventually(DEADLINE, "REMOVEMEMBER is logged", || {
         Some(cluster.command(&["queue", "log", "--from", "yesterday"]).1).filter(|log| log.contains("REMOVEMEMBER"))
     });
     let events = log.lines().map(|line| {
@@ -151,9 +151,9 @@ fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     let call = phones.carrier.call(phones.server, "1001");
     phones.answer(client, "1001");
     let first = phones.desks[0].calls().pop().expect("a call");
-    eventually(DEADLINE, "it holds", || first.hold().filter(|status| *status == 200));
+    eventually(DEADLINE, "the hold is accepted", || first.hold().filter(|status| *status == 200));
     client.event("Hold");
-    eventually(DEADLINE, "it resumes", || first.resume().filter(|status| *status == 200));
+    eventually(DEADLINE, "the resume is accepted", || first.resume().filter(|status| *status == 200));
     client.event("Unhold");
     let second = phones.desks[0].call(phones.server, "1002");
     phones.answer(client, "1002");

@@ -72,7 +72,7 @@ fn hints_and_spying(cluster: &Cluster, phones: &Phones, crm: &mut Client) {
     let supervisor = Phone::new([127, 0, 0, 83].into(), "1003", &cluster.password("1003"), 800);
     assert_eq!(supervisor.register(phones.server, 600), Some(200));
     crm.ok("Originate Channel=PJSIP/1003 Application=ChanSpy Data=PJSIP/1001,q Async=true");
-    let spy = supervisor.incoming(0, DEADLINE).expect("it rings");
+    let spy = supervisor.incoming(0, DEADLINE).expect("the supervisor's phone rings");
     spy.answer();
     crm.event("OriginateResponse response=Success application=ChanSpy");
     hears_only(&spy, &[440, 620], &[800]);

@@ -28,7 +28,7 @@ pub struct Client {
 
 impl Client {
     pub fn connect(host: IpAddr) -> Self {
-        let stream = eventually(DEADLINE, "AMI listens", || TcpStream::connect((host, 5038)).ok());
+        let stream = eventually(DEADLINE, "the AMI port is open", || TcpStream::connect((host, 5038)).ok());
         let lines = BufReader::new(stream.try_clone().expect("a socket")).lines();
         let (sender, input) = channel();
         std::thread::spawn(move || {

@@ -45,7 +45,7 @@ pub fn check_strowger(log: &[Message]) {
             }
         }
     }
-    assert!(undocumented.is_empty(), "differences that ami-events.md lacks: {undocumented:?}");
+    assert!(undocumented.is_empty(), "differences missing from ami-events.md: {undocumented:?}");
 }
 
 fn header_sets(log: &[Message]) -> HeaderSets {
@@ -95,7 +95,7 @@ fn recorded() -> HeaderSets {
 fn section(title: &str) -> String {
     let page = manual::page("integrators/ami-events.md");
     let section = page.split("\n### ").find(|part| part.starts_with(title));
-    section.expect("the manual has it").to_owned()
+    section.expect("the section exists in the manual").to_owned()
 }
 
 fn mentions(text: &str, name: &str) -> bool {

@@ -26,7 +26,7 @@ impl Client {
     /// Connects over TCP, or over TLS if a CA file is given.
     pub fn connect(host: IpAddr, authority: Option<&Path>) -> Self {
         let port: u16 = if authority.is_some() { 4722 } else { 4721 };
-        let socket = eventually(DEADLINE, "CSTA listens", || TcpStream::connect((host, port)).ok());
+        let socket = eventually(DEADLINE, "the CSTA port is open", || TcpStream::connect((host, port)).ok());
         socket.set_read_timeout(Some(DEADLINE)).expect("a timeout");
         let stream: Box<dyn Stream> = match authority {
             None => Box::new(socket),
@@ -62,7 +62,7 @@ impl Client {
     fn write(&mut self, document: &str) -> String {
         self.invoke += 1;
         let invoke = format!("{:04}", self.invoke);
-        let length = u32::try_from(document.len() + 8).expect("short").to_be_bytes();
+        let length = u32::try_from(document.len() + 8).expect("the length fits in u32").to_be_bytes();
         let frame = [&length[..], invoke.as_bytes(), document.as_bytes()].concat();
         self.stream.write_all(&frame).expect("connected");
         invoke

@@ -52,7 +52,7 @@ fn agent_reads_the_history_of_their_queues() {
 
     let (phone, caller) = (desk_phone(&cluster), caller());
     let _call = caller.call(cluster.service(1), "4008");
-    phone.incoming(0, DEADLINE).expect("it rings").answer();
+    phone.incoming(0, DEADLINE).expect("the phone rings").answer();
     page.shows_in(DEADLINE, "#today dd", "2");
     page.shows_in(DEADLINE, "#contacts", "order: yes");
     read_promise(&mut page, "#contacts", &own);

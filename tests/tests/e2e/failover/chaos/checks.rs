@@ -41,7 +41,7 @@ impl Checks {
         for number in cluster.numbers() {
             let breaches = cluster.api(number).metric("strowger_invariant_breaches_total", &[]);
             if breaches != Some(0.0) {
-                let found = format!("node {number}: {breaches:?} breaches of invariants");
+                let found = format!("node {number}: {breaches:?} invariant violations");
                 self.wrong.push(found);
             }
         }
@@ -52,7 +52,7 @@ impl Checks {
         }
         for found in &mut self.wrong[before..] {
             *found = format!("{what}: {found}");
-            println!("  WRONG {found}");
+            println!("  FAILED {found}");
         }
     }
 
@@ -64,14 +64,14 @@ impl Checks {
         self.lost_calls += lost.len();
         for talk in lost {
             let views = talk.ends.each_ref().map(strowger_tests::phone::Call::view);
-            self.wrong.push(format!("call to {} is lost: {views:?}", talk.number));
+            self.wrong.push(format!("call to {} was lost: {views:?}", talk.number));
             talk.ends.iter().for_each(strowger_tests::phone::Call::hang_up);
         }
         for talk in std::mem::take(&mut load.leaving) {
             for end in &talk.ends {
                 if end.ended(PATIENCE).is_none() {
                     let view = end.view();
-                    self.wrong.push(format!("nobody told that {} ended: {view:?}", talk.number));
+                    self.wrong.push(format!("a leg of the call to {} was never disconnected: {view:?}", talk.number));
                     end.hang_up();
                 }
             }
@@ -84,7 +84,7 @@ impl Checks {
         let served = load.served();
         for caller in served.iter().skip(self.served).filter(|one| !one.well) {
             self.lost_calls += 1;
-            self.wrong.push(format!("caller {} of the queue {}", caller.from, caller.what));
+            self.wrong.push(format!("queue caller {} {}", caller.from, caller.what));
         }
         self.served = served.len();
     }
@@ -93,13 +93,13 @@ impl Checks {
     fn records(&mut self, cluster: &Apart) {
         for number in cluster.numbers() {
             let Some(rows) = cluster.api(number).cdrs() else {
-                self.wrong.push(format!("node {number} tells no records"));
+                self.wrong.push(format!("node {number} did not return its CDRs"));
                 continue;
             };
             let ids: Vec<String> = rows.iter().map(|row| row["id"].to_string()).collect();
             let common = ids.len().min(self.records.len());
             if ids[..common] != self.records[..common] {
-                self.wrong.push(format!("node {number} has other records than were read before"));
+                self.wrong.push(format!("node {number}'s CDRs differ from those read earlier"));
             }
             if ids.len() > self.records.len() {
                 self.records = ids;
@@ -110,14 +110,14 @@ impl Checks {
     /// Queue stats add up and never decrease.
     fn figures(&mut self, cluster: &Apart) {
         let Some(rows) = cluster.any_api().list("/v1/figures") else {
-            return self.wrong.push("no figures".to_owned());
+            return self.wrong.push("no queue stats".to_owned());
         };
         for row in rows {
             let count = |name: &str| row[name].as_u64().unwrap_or(0);
             let parts = ["answered", "abandoned", "overflowed", "callback_taken", "node_lost", "waiting"];
             let sum: u64 = parts.iter().map(|part| count(part)).sum();
             if count("offered") != sum {
-                self.wrong.push(format!("figures do not add up: {row}"));
+                self.wrong.push(format!("stats do not add up: {row}"));
             }
             if count("node_lost") > 0 {
                 self.wrong.push(format!("callers were lost with their node: {row}"));
@@ -126,7 +126,7 @@ impl Checks {
                 let key = format!("{} {} {name}", row["queue"], row["name"]);
                 let before = self.figures.insert(key, count(name)).unwrap_or(0);
                 if count(name) < before {
-                    self.wrong.push(format!("{name} fell from {before}: {row}"));
+                    self.wrong.push(format!("{name} decreased from {before}: {row}"));
                 }
             }
         }
@@ -171,11 +171,11 @@ impl Checks {
                 [row] if row["disposition"] == "answered" => {}
                 [] => {
                     self.records_lost += 1;
-                    self.wrong.push(format!("no record of {number}"));
+                    self.wrong.push(format!("no CDR for {number}"));
                 }
                 rows => {
                     self.records_doubled += usize::from(rows.len() > 1);
-                    self.wrong.push(format!("records of {number}: {rows:?}"));
+                    self.wrong.push(format!("unexpected CDRs for {number}: {rows:?}"));
                 }
             }
         }
@@ -183,7 +183,7 @@ impl Checks {
             for event in cluster.log(number) {
                 let code = event["fields"]["code"].as_str().unwrap_or_default();
                 if matches!(code, "SW0403" | "SW0404" | "SW0405") {
-                    self.wrong.push(format!("node {number} fenced itself off: {event}"));
+                    self.wrong.push(format!("node {number} self-fenced: {event}"));
                 }
             }
         }

@@ -130,7 +130,7 @@ impl Clients {
     pub fn judge(&self, cluster: &Apart) -> Vec<String> {
         self.shared.rest.store(true, Ordering::SeqCst);
         let all_rest = || (*lock(&self.shared.resting) == CLIENTS + 1).then_some(());
-        eventually(PATIENCE, "the clients rest", all_rest);
+        eventually(PATIENCE, "the clients are paused", all_rest);
         let mut wrong = Vec::new();
         let began = Instant::now();
         let seen: Vec<[String; SHARED.len()]> = cluster
@@ -138,7 +138,7 @@ impl Clients {
             .map(|number| {
                 let api = cluster.api(number);
                 let sync = own(CLIENTS);
-                eventually(PATIENCE, "a node can be read", || {
+                eventually(PATIENCE, "the node serves an up-to-date read", || {
                     let word = format!("s{number}-{}", began.elapsed().as_nanos());
                     if write(&api, &sync, &word) != Wrote::Yes {
                         return None;
@@ -163,7 +163,7 @@ impl Clients {
                 })
                 .collect();
             for word in read.intersection(&told.refusals) {
-                wrong.push(format!("{word} was refused, and is read in {key}"));
+                wrong.push(format!("{word} was refused, but was read from {key}"));
             }
             let is_read = |one: &Operation| matches!(&one.did, Did::Wrote(word) if read.contains(word));
             let (late, unseen): (Vec<_>, Vec<_>) = std::mem::take(&mut open[n]).into_iter().partition(is_read);
@@ -182,10 +182,10 @@ impl Clients {
             let is_settled = operations.iter().chain(&late).all(|one| one.ended.is_some());
             operations.extend(late);
             if let Err(why) = history::check(&known[n], &operations) {
-                wrong.push(format!("register {key} is no register: {why}"));
+                wrong.push(format!("register {key} is not linearizable: {why}"));
             }
             if is_settled && seen.iter().any(|values| values[n] != seen[0][n]) {
-                wrong.push(format!("nodes differ about {key}: {seen:?}"));
+                wrong.push(format!("nodes disagree on {key}: {seen:?}"));
             }
             known[n].clone_from(&seen[seen.len() - 1][n]);
             told.rounds += 1;
@@ -227,14 +227,14 @@ impl Clients {
                 on_duty.insert(agent.to_owned(), last);
                 None
             }
-            None => Some(format!("agent {agent} is not where he was told: {why:?}")),
+            None => Some(format!("sign-in state of agent {agent} is not linearizable: {why:?}")),
         }
     }
 
     pub fn finish(self) -> Summary {
         self.shared.stop.store(true, Ordering::SeqCst);
         for thread in self.threads {
-            thread.join().expect("clients assert nothing");
+            thread.join().expect("client thread does not panic");
         }
         Summary(std::mem::take(&mut *lock(&self.shared.told)))
     }
@@ -332,7 +332,7 @@ fn run(client: usize, shared: &Shared, mut dice: Dice) {
         let (api, word) = (dice.pick(&shared.apis).clone(), format!("c{client}-{n}"));
         let began = Instant::now();
         if dice.between(0, 1) == 0 {
-            let key = usize::try_from(dice.between(0, SHARED.len() as u64 - 1)).expect("small");
+            let key = usize::try_from(dice.between(0, SHARED.len() as u64 - 1)).expect("fits in usize");
             let wrote = write(&api, SHARED[key], &word);
             let ended = (wrote == Wrote::Yes).then(Instant::now);
             let mut told = lock(&shared.told);

@@ -30,11 +30,11 @@ impl Deaths {
             if !self.judged.insert(line.clone()) {
                 continue;
             }
-            let event: Value = serde_json::from_str(&line).expect("a whole line is JSON");
+            let event: Value = serde_json::from_str(&line).expect("a complete log line is JSON");
             let node = node_number(&event["fields"]["node"]).expect("the line names a node");
             if dead.insert(node) && !expected.may_die.contains(&node) {
                 self.false_deaths += 1;
-                wrong.push(format!("false death of node {node}: {line}"));
+                wrong.push(format!("node {node} was wrongly declared down: {line}"));
             }
         }
         self.declared += dead.len();

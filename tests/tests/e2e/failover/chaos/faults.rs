@@ -63,18 +63,18 @@ impl Class {
         match self {
             Self::Kill => "kill -9",
             Self::Restart => "restart",
-            Self::Vanished => "vanished machine",
-            Self::Silence => "silent host",
+            Self::Vanished => "power loss",
+            Self::Silence => "frozen host",
             Self::ShortPause => "short pause",
-            Self::ShortCut => "short cut",
+            Self::ShortCut => "short partition",
             Self::Split => "split",
-            Self::CutLink => "cut link",
-            Self::OneWay => "one-way cut",
+            Self::CutLink => "link down",
+            Self::OneWay => "one-way partition",
             Self::Flapping => "flapping link",
             Self::Resets => "injected resets",
             Self::Drain => "drain",
             Self::Reject => "firewall REJECT",
-            Self::Membership => "removed, joined",
+            Self::Membership => "node replaced",
             Self::MajorityLost => "majority lost",
         }
     }
@@ -264,14 +264,14 @@ impl Fault {
 fn drain(cluster: &Apart, node: u8, load: &mut Load) {
     let name = cluster.id(node).to_string();
     let command = |words: &[&str]| {
-        eventually(PATIENCE, "the node is drained, or is not any more", || {
+        eventually(PATIENCE, "the drain or undrain command is accepted", || {
             let (code, _, err) = cluster.command(&[&["node"], words].concat());
             // Calls in setup or teardown at this moment are waited for below.
             (code == 0 || err.contains("SW0913")).then_some(())
         });
     };
     command(&["drain", &name, "--within-s", "0"]);
-    eventually(PATIENCE, "calls that talk have left the drained node", || {
+    eventually(PATIENCE, "connected calls have moved off the drained node", || {
         load.goes_on(Duration::from_millis(200));
         let calls = cluster.any_api().list("/v1/calls")?;
         let stays = |call: &Value| {

@@ -73,7 +73,7 @@ impl fmt::Display for Sums {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} calls talked, {} callers were answered by the queue, {} were refused or gave up",
+            "{} calls connected, {} callers were answered by the queue, {} were refused or timed out",
             self.talked.len(),
             self.served.len(),
             self.refused
@@ -162,7 +162,7 @@ impl Load {
         }
         for talk in &self.talks {
             let heard = || talk.is_heard().then_some(());
-            eventually(PATIENCE, "both ends of a new call are heard", heard);
+            eventually(PATIENCE, "both legs of a new call receive audio", heard);
         }
         // Do not prune while ending calls are still unchecked.
         if self.leaving.is_empty() {
@@ -215,7 +215,7 @@ impl Load {
         for server in self.servers.clone() {
             match self.call_by_way_of(server) {
                 Some(talk) => came.push(talk),
-                None => wrong.push(format!("a new call by way of {server} was not answered")),
+                None => wrong.push(format!("a new call via {server} was not answered")),
             }
         }
         came.iter().for_each(Talk::forget);
@@ -292,12 +292,12 @@ impl Load {
         }
         for end in talks.iter().flat_map(|talk| &talk.ends) {
             if end.ended(PATIENCE).is_none() {
-                println!("  an end was never told: {:?}", end.view());
+                println!("  a leg was never disconnected: {:?}", end.view());
             }
         }
         talks.iter().for_each(|talk| self.sums.note(talk));
         // Callers who are already queued are served first, hence the longer timeout.
-        eventually(3 * PATIENCE, "no call is left", || {
+        eventually(3 * PATIENCE, "no calls remain", || {
             let calls = cluster.any_api().list("/v1/calls")?;
             calls.is_empty().then_some(())
         });
@@ -314,10 +314,10 @@ impl Load {
         self.stop.store(true, Ordering::Relaxed);
         self.rest(cluster);
         for lane in std::mem::take(&mut self.callers) {
-            lane.join().expect("callers assert nothing");
+            lane.join().expect("caller thread does not panic");
         }
         self.done.store(true, Ordering::Relaxed);
-        self.server.join().expect("agents assert nothing");
+        self.server.join().expect("agent thread does not panic");
         let mut sums = std::mem::take(&mut self.sums);
         let queue = lock(&self.queue);
         sums.served.clone_from(&queue.served);
@@ -357,7 +357,7 @@ impl Talk {
         let all = self.ends.iter().zip([TALK_HZ, CALLER_HZ]).all(hears);
         (!all).then(|| {
             let views = self.ends.each_ref().map(Call::view);
-            format!("the ends of the call to {} do not hear each other: {views:?}", self.number)
+            format!("the call to {} has no two-way audio: {views:?}", self.number)
         })
     }
 
@@ -400,7 +400,7 @@ fn call_the_queue(
     [resting, stop]: &[Arc<AtomicBool>; 2],
     sums: &Mutex<Sums>,
 ) {
-    let at = phones_at(3 + u8::try_from(lane).expect("few lanes"));
+    let at = phones_at(3 + u8::try_from(lane).expect("fits in u8"));
     for n in 0.. {
         while resting.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
             std::thread::sleep(Duration::from_millis(50));
@@ -425,8 +425,8 @@ fn call_the_queue(
         let heard = call.audio().watched_at().is_some();
         let well = heard && ended.as_ref().is_some_and(|view| view.phase == Phase::Ended);
         let what = match &ended {
-            None => "nobody took him, or let him go".to_owned(),
-            Some(_) if !heard => format!("was left without an agent: {:?}", call.view()),
+            None => "was neither served nor disconnected".to_owned(),
+            Some(_) if !heard => format!("never reached an agent: {:?}", call.view()),
             Some(_) => String::new(),
         };
         call.hang_up();

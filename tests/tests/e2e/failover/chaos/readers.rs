@@ -42,7 +42,7 @@ impl Seen {
             Some((index.parse().ok()?, n.parse().ok()?))
         });
         let Some((text, position)) = text.zip(position) else {
-            return self.wrong.push(format!("no event: {event}"));
+            return self.wrong.push(format!("event without a valid cursor: {event}"));
         };
         if self.events.last().is_some_and(|last| last.0 >= position) {
             let last = self.last.as_deref().unwrap_or(OLDEST);
@@ -82,7 +82,7 @@ impl Seen {
             self.read(api, |seen, event| is_there(seen) || event.is_none() && began.elapsed() > PATIENCE);
         }
         if !is_there(self) {
-            self.wrong.push(format!("{last:?} never came"));
+            self.wrong.push(format!("event {last:?} never arrived"));
         }
     }
 }
@@ -101,7 +101,7 @@ pub struct Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} events read by each of {READERS} readers, who attached {} times", self.events, self.attached)
+        write!(f, "{} events read by each of {READERS} readers over {} connections", self.events, self.attached)
     }
 }
 
@@ -130,10 +130,10 @@ impl Readers {
     pub fn finish(self, cluster: &Apart) -> Summary {
         self.stop.store(true, Ordering::Relaxed);
         let readers = self.threads.into_iter();
-        let mut readers: Vec<Seen> = readers.map(|thread| thread.join().expect("readers assert nothing")).collect();
+        let mut readers: Vec<Seen> = readers.map(|thread| thread.join().expect("reader thread does not panic")).collect();
         let furthest = readers.iter().filter_map(|seen| seen.events.last());
         let Some(furthest) = furthest.map(|last| last.0).max() else {
-            return Summary { events: 0, attached: 0, wrong: vec!["nobody read any event".to_owned()] };
+            return Summary { events: 0, attached: 0, wrong: vec!["no reader received an event".to_owned()] };
         };
         for seen in &mut readers {
             seen.read_to(&cluster.any_api(), furthest);
@@ -147,11 +147,11 @@ impl Readers {
                 let mut pairs = told.events.iter().zip(&seen.events);
                 if let Some((told, seen)) = pairs.find(|(told, seen)| told != seen) {
                     let (told, seen) = (told.0, seen.0);
-                    wrong.push(format!("reader {reader} saw {seen:?} where node {number} tells {told:?}"));
+                    wrong.push(format!("reader {reader} received {seen:?} where node {number} sends {told:?}"));
                 }
                 let (here, there) = (told.events.len(), seen.events.len());
                 if here != there {
-                    wrong.push(format!("node {number} tells {here} events, reader {reader} saw {there}"));
+                    wrong.push(format!("node {number} sends {here} events, reader {reader} received {there}"));
                 }
             }
         }

@@ -68,8 +68,8 @@ fn version(cluster: &Apart) -> Option<u64> {
 fn change(cluster: &Apart, file: &Path, dice: &mut Dice, changed: &mut Changed) {
     for _ in 0..ROUND {
         let text = drawn(changed.versions, dice);
-        std::fs::write(file, text.text()).expect("a temporary folder is writable");
-        let before = version(cluster).expect("a node answers");
+        std::fs::write(file, text.text()).expect("writable temp directory");
+        let before = version(cluster).expect("the site version");
         let back = before.saturating_sub(dice.between(2, BACK_MAX)).max(2);
         let back = (dice.between(1, 100) <= TAKEN_BACK && back < before).then(|| back.to_string());
         let file = file.to_str().expect("plain ASCII");
@@ -80,15 +80,15 @@ fn change(cluster: &Apart, file: &Path, dice: &mut Dice, changed: &mut Changed) 
         };
         changed.took.push(began.elapsed().as_secs_f64() * 1_000.0);
         assert_eq!(code, 0, "change {}: {err}", changed.versions);
-        let now = version(cluster).expect("a node answers");
-        assert_eq!(now, before + 1, "each change is a version");
+        let now = version(cluster).expect("the site version");
+        assert_eq!(now, before + 1, "each change creates a version");
         changed.versions += 1;
     }
 }
 
 fn run(changes: usize, calls: usize, seed: u64) {
     let _turn = turn_at_full_load();
-    println!("seed {seed}: {changes} changes of the site");
+    println!("seed {seed}: {changes} site changes");
     let Some(cluster) = Apart::start(site(3).text(), &passwords()) else {
         return;
     };
@@ -107,7 +107,7 @@ fn run(changes: usize, calls: usize, seed: u64) {
             while !round.is_finished() {
                 load.goes_on(Duration::from_millis(200));
             }
-            round.join().expect("each change is taken");
+            round.join().expect("every change is accepted");
         });
         silences.extend(load.gaps());
         let what = format!("seed {seed}, {} changes", changed.versions);
@@ -117,8 +117,7 @@ fn run(changes: usize, calls: usize, seed: u64) {
     checks.at_the_end(&cluster, &sums);
     counted(&cluster, &mut checks);
     println!(
-        "{} changes, p50 {:.0} ms, p99 {:.0} ms; nothing heard for p99 {:.0}, at most {:.0} ms\n  {sums}\n  \
-         calls lost {}, records lost {}, doubled {}",
+        "{} changes, p50 {:.0} ms, p99 {:.0} ms; audio gap p99 {:.0}, max {:.0} ms\n  {sums}\n  calls lost {}, CDRs lost {}, duplicated {}",
         changed.versions,
         super::quantile(&changed.took, 0.5),
         super::quantile(&changed.took, 0.99),
@@ -147,7 +146,7 @@ fn counted(cluster: &Apart, checks: &mut Checks) {
     };
     if within_time(PATIENCE, same).is_none() {
         let (offered, callers) = seen;
-        let wrong = format!("{offered} callers are counted, {callers} have records");
+        let wrong = format!("{offered} callers were offered, but {callers} have CDRs");
         checks.wrong.push(wrong);
     }
 }

@@ -12,9 +12,9 @@ impl Scene {
     pub(super) fn resume(&self, holder: &Call) {
         if matches!(self.takeover, Takeover::Reinvite) {
             let told = holder.wait(DEADLINE, |view| view.peer_audio.is_some_and(|at| at.ip() != self.dying.ip()));
-            assert!(told.is_some(), "nobody told it: {:?}", holder.view());
+            assert!(told.is_some(), "no re-INVITE arrived: {:?}", holder.view());
         }
-        let status = eventually(DEADLINE, "the re-INVITE of the next owner is over", || {
+        let status = eventually(DEADLINE, "the new owner's re-INVITE has completed", || {
             Some(holder.resume()).filter(|status| *status != Some(491))
         });
         assert_eq!(status, Some(200));

@@ -7,7 +7,7 @@ use super::{Row, nothing};
 use crate::failover::reinvite::hears;
 
 pub(super) const ROWS: [Row; 1] = [Row {
-    name: "is asked for a key",
+    name: "waiting for DTMF in a menu",
     word: "menu",
     passes: None,
     from: "5550006",
@@ -20,7 +20,7 @@ pub(super) const ROWS: [Row; 1] = [Row {
     after: |_, begun| {
         hears(&begun.calls[0], GREETING_HZ, "the menu again");
         begun.calls[0].audio().dial("1");
-        let called = begun.phones[1].incoming(0, DEADLINE).expect("it rings there");
+        let called = begun.phones[1].incoming(0, DEADLINE).expect("the extension rings");
         called.answer();
         Some([begun.calls[0].clone(), called])
     },

@@ -16,7 +16,7 @@ impl Scene {
         answers(&asked);
         let consult = begun.phones[1].call(self.living, colleague);
         assert!(consult.answered(DEADLINE), "{:?}", consult.view());
-        let answered = asked.incoming(0, DEADLINE).expect("it rang there");
+        let answered = asked.incoming(0, DEADLINE).expect("the colleague rings");
         begun.phones.push(asked);
         begun.calls.extend([consult, answered]);
         begun
@@ -28,7 +28,7 @@ fn connect(begun: &mut Begun) {
     let asks = &begun.calls[1];
     assert_eq!(asks.refer_to(&begun.calls[2]), Some(202), "{:?}", asks.view());
     begun.connected = Some(Instant::now());
-    begun.calls[2].ended(DEADLINE).expect("the other call is over");
+    begun.calls[2].ended(DEADLINE).expect("the consultation call ends");
 }
 
 /// The held call is on a surviving node, and the consultation goes through the victim.
@@ -39,12 +39,12 @@ fn asks_there(scene: &Scene) -> Begun {
     answers(&asked);
     let waits = caller.call(scene.living, "1098");
     assert!(waits.answered(DEADLINE), "{:?}", waits.view());
-    let own = asks.incoming(0, DEADLINE).expect("it rang there");
+    let own = asks.incoming(0, DEADLINE).expect("the transferor rings");
     assert_eq!(own.hold(), Some(200));
     let consult = asks.call(scene.dying, "1099");
     assert!(consult.answered(DEADLINE), "{:?}", consult.view());
-    let answered = asked.incoming(0, DEADLINE).expect("it rang there");
-    hears(&answered, OTHER_HZ, "the colleague before");
+    let answered = asked.incoming(0, DEADLINE).expect("the colleague rings");
+    hears(&answered, OTHER_HZ, "consultation audio before the kill");
     Begun {
         phones: vec![caller, asks, asked],
         calls: vec![consult, answered, waits, own],
@@ -56,7 +56,7 @@ fn asks_there(scene: &Scene) -> Begun {
 
 pub(super) const ROWS: [Row; 5] = [
     Row {
-        name: "asks for a party at another node",
+        name: "consulting, held call on another node",
         word: "bridged",
         passes: None,
         from: "1098",
@@ -64,24 +64,24 @@ pub(super) const ROWS: [Row; 5] = [
         meanwhile: nothing,
         after: |_, begun| {
             let [consult, answered, waits, own] = &begun.calls[..] else {
-                unreachable!("these four were begun");
+                unreachable!("the setup creates four legs");
             };
-            hears(answered, OTHER_HZ, "the colleague is still asked");
+            hears(answered, OTHER_HZ, "consultation audio after the kill");
             assert_eq!(own.refer_to(consult), Some(202), "{:?}", own.view());
-            consult.ended(DEADLINE).expect("that call is over");
+            consult.ended(DEADLINE).expect("the consultation call ends");
             for (call, hz) in [(waits, OTHER_HZ), (answered, CALLER_HZ)] {
                 call.audio().forget();
-                hears(call, hz, "the two that were connected");
+                hears(call, hz, "audio after the transfer");
             }
             answered.hang_up();
-            waits.ended(DEADLINE).expect("the caller is told");
+            waits.ended(DEADLINE).expect("the caller receives a BYE");
             // The talk time is in the other call's CDR.
             None
         },
         records: &["answered"],
     },
     Row {
-        name: "is held while a colleague is asked by code",
+        name: "held for a DTMF consultation",
         word: "held",
         passes: None,
         from: "1094",
@@ -93,16 +93,16 @@ pub(super) const ROWS: [Row; 5] = [
             own.dial("*2");
             hears(&begun.calls[0], MUSIC_HZ, "music before");
             own.dial("1096#");
-            let answered = asked.incoming(0, DEADLINE).expect("it rings there");
+            let answered = asked.incoming(0, DEADLINE).expect("the colleague rings");
             begun.calls.push(answered);
             begun.phones.push(asked);
-            hears(&begun.calls[2], OTHER_HZ, "the colleague is asked");
+            hears(&begun.calls[2], OTHER_HZ, "consultation audio before the kill");
             begun
         },
         meanwhile: nothing,
         after: |_, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after");
-            hears(&begun.calls[2], OTHER_HZ, "the colleague is still asked");
+            hears(&begun.calls[2], OTHER_HZ, "consultation audio after the kill");
             begun.calls[1].hang_up();
             begun.connected = Some(Instant::now());
             Some([begun.calls[0].clone(), begun.calls[2].clone()])
@@ -110,7 +110,7 @@ pub(super) const ROWS: [Row; 5] = [
         records: &["answered"],
     },
     Row {
-        name: "is held while a colleague is asked",
+        name: "held for a consultation",
         word: "held",
         passes: None,
         from: "1031",
@@ -122,21 +122,21 @@ pub(super) const ROWS: [Row; 5] = [
         meanwhile: nothing,
         after: |_, begun| {
             hears(&begun.calls[0], MUSIC_HZ, "music after");
-            hears(&begun.calls[3], OTHER_HZ, "the colleague is still asked");
+            hears(&begun.calls[3], OTHER_HZ, "consultation audio after the kill");
             connect(begun);
             Some([begun.calls[0].clone(), begun.calls[3].clone()])
         },
         records: &["answered"],
     },
     Row {
-        name: "was connected with the colleague",
+        name: "after an attended transfer",
         word: "bridged",
         passes: None,
         from: "1034",
         begin: |scene| {
             let mut begun = scene.asks("1034", "1035", "1036");
             connect(&mut begun);
-            hears(&begun.calls[3], CALLER_HZ, "the colleague before");
+            hears(&begun.calls[3], CALLER_HZ, "audio to the colleague before the kill");
             begun
         },
         meanwhile: nothing,
@@ -144,7 +144,7 @@ pub(super) const ROWS: [Row; 5] = [
         records: &["answered"],
     },
     Row {
-        name: "waits at a parking place",
+        name: "parked in a slot",
         word: "parked",
         passes: None,
         from: "1037",

@@ -24,10 +24,10 @@ impl Scene {
         answers(&asked);
         begun.calls[1].audio().dial("*2");
         begun.calls[1].audio().dial(&format!("{third}#"));
-        let answered = asked.incoming(0, DEADLINE).expect("it rings there");
+        let answered = asked.incoming(0, DEADLINE).expect("the third party rings");
         begun.calls.push(answered);
         begun.phones.push(asked);
-        hears(&begun.calls[2], OTHER_HZ, "the third one is asked");
+        hears(&begun.calls[2], OTHER_HZ, "consultation audio");
         begun
     }
 }
@@ -55,7 +55,7 @@ fn all_in_the_room_talk(begun: &Begun) {
 fn in_a_room(scene: &Scene) -> Begun {
     let phones = ROOM.map(|(user, hz)| scene.phone(user, hz));
     let first = enters(&phones[0], scene.dying);
-    hears(&first, MUSIC_HZ, "the first one waits");
+    hears(&first, MUSIC_HZ, "music for the first participant");
     let mut calls = vec![first];
     let addresses = [scene.living, scene.dying].into_iter().cycle();
     let others = phones.iter().skip(1).zip(addresses);
@@ -70,13 +70,13 @@ fn with_a_whisper(scene: &Scene) -> Begun {
     let mut begun = scene.talks("1086", "1087");
     let supervisor = scene.phone("1088", THIRD_HZ);
     answers(&supervisor);
-    let id = eventually(DEADLINE, "the talk is in the list", || {
+    let id = eventually(DEADLINE, "the call is listed", || {
         let calls = scene.cluster.any_api().list("/v1/calls")?;
         let own = calls.iter().find(|row| row["from"] == "1086")?;
         own["id"].as_str().map(str::to_owned)
     });
     scene.command(&["call", "whisper", &id, "--at", "1088"]);
-    let ear = supervisor.incoming(0, DEADLINE).expect("that phone is called");
+    let ear = supervisor.incoming(0, DEADLINE).expect("the supervisor's phone rings");
     begun.phones.push(supervisor);
     begun.calls.push(ear);
     is_whispered_to(&begun);
@@ -85,7 +85,7 @@ fn with_a_whisper(scene: &Scene) -> Begun {
 
 fn is_whispered_to(begun: &Begun) {
     let [caller, called, ear] = &begun.calls[..] else {
-        unreachable!("two talk, and one listens");
+        unreachable!("the setup creates three legs");
     };
     hears_only(called, &[CALLER_HZ, THIRD_HZ], &[OTHER_HZ]);
     hears_only(caller, &[OTHER_HZ], &[CALLER_HZ, THIRD_HZ]);
@@ -94,7 +94,7 @@ fn is_whispered_to(begun: &Begun) {
 
 /// Waits until the call from 1089 is being recorded.
 fn is_recorded(scene: &Scene) {
-    eventually(DEADLINE, "the talk is recorded", || {
+    eventually(DEADLINE, "the call is being recorded", || {
         let calls = scene.cluster.any_api().list("/v1/calls")?;
         let own = calls.iter().find(|row| row["from"] == "1089")?;
         (own["recording"] == "on").then_some(())
@@ -106,7 +106,7 @@ fn with_a_recording(scene: &Scene) -> Begun {
     let (caller, called) = (scene.phone("1089", CALLER_HZ), scene.phone("1040", OTHER_HZ));
     answers(&called);
     let call = caller.call(scene.dying, "4010");
-    let other = called.incoming(0, DEADLINE).expect("it rings there");
+    let other = called.incoming(0, DEADLINE).expect("the callee rings");
     let begun =
         Begun { phones: vec![caller, called], calls: vec![call, other], asked: None, callback: None, connected: None };
     begun.hear_each_other();
@@ -116,7 +116,7 @@ fn with_a_recording(scene: &Scene) -> Begun {
 
 pub(super) const ROWS: [Row; 4] = [
     Row {
-        name: "is recorded",
+        name: "being recorded",
         word: "bridged",
         passes: None,
         from: "1089",
@@ -130,7 +130,7 @@ pub(super) const ROWS: [Row; 4] = [
         records: &["answered"],
     },
     Row {
-        name: "has three who talk",
+        name: "in a three-way conference",
         word: "conference",
         passes: None,
         from: "1080",
@@ -149,7 +149,7 @@ pub(super) const ROWS: [Row; 4] = [
         records: &["answered"],
     },
     Row {
-        name: "has a supervisor who whispers",
+        name: "with a supervisor whispering",
         word: "bridged",
         passes: None,
         from: "1086",
@@ -164,7 +164,7 @@ pub(super) const ROWS: [Row; 4] = [
         records: &["answered"],
     },
     Row {
-        name: "is in a conference room with four others",
+        name: "in a five-party conference room",
         word: "conference",
         passes: None,
         from: "1083",

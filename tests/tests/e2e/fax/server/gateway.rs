@@ -108,7 +108,7 @@ impl Gateway {
             }
             self.relay(&link);
         }
-        panic!("the call does not end");
+        panic!("the call did not end");
     }
 
     fn next(&mut self) -> Option<Message> {

@@ -52,7 +52,7 @@ impl Crowd {
         let [p50, p99, most] = [0.5, 0.99, 1.0].map(|share| quantile(&took_ms, share));
         self.p99_ms.push(p99);
         println!(
-            "  {}: {} answered, after p50 {p50:.0}, p99 {p99:.0}, at most {most:.0} ms; {} have failed so far",
+            "  {}: {} answered, p50 {p50:.0}, p99 {p99:.0}, max {most:.0} ms; {} failed so far",
             self.name,
             took_ms.len(),
             self.counts().failed
@@ -66,7 +66,7 @@ impl Crowd {
         let counts = self.counts();
         let left = counts.created - counts.successful - counts.failed;
         if runs() || left > 0 {
-            wrong.push(format!("{}: {left} did not come to an end", self.name));
+            wrong.push(format!("{}: {left} did not finish", self.name));
         }
         self.stop(wrong);
         counts.created
@@ -76,14 +76,14 @@ impl Crowd {
     pub fn stop(self, wrong: &mut Vec<String>) {
         let (name, counts) = (self.name, self.counts());
         println!(
-            "{name}: {} in {:.0?}, {} failed, {} messages repeated",
+            "{name}: {} in {:.0?}, {} failed, {} retransmissions",
             counts.created,
             self.began.elapsed(),
             counts.failed,
             counts.retransmissions
         );
         if let [first, .., last] = self.p99_ms[..] {
-            println!("{name}: p99 {first:.0} ms in the first part, {last:.0} ms in the last");
+            println!("{name}: p99 {first:.0} ms in the first phase, {last:.0} ms in the last");
         }
         if counts.failed > 0 || counts.successful == 0 {
             let sipps = self.sipps.iter();

@@ -74,8 +74,8 @@ impl<'c> Nodes<'c> {
         let (cluster, own) = (self.cluster, percent(&mut self.own_cpu_ms, usage::cpu_ms("self")));
         let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
         println!(
-            "part {part}, until {:.0?}: {} live calls, {} deaths declared, term {}; this test uses {own:.0} % of \
-             a core, the machine's load is {}",
+            "phase {part}, until {:.0?}: {} active calls, {} nodes declared down, term {}; this test \
+             uses {own:.0} % of a core, load average {}",
             self.began.elapsed(),
             metric(cluster, 1, "strowger_calls"),
             self.deaths(),
@@ -106,7 +106,7 @@ impl<'c> Nodes<'c> {
     /// After all `calls` have ended, checks that each has a CDR and that no resources have leaked.
     pub fn finish(self, calls: u64, wrong: &mut Vec<String>) {
         if self.began.elapsed() < JUDGED_AFTER {
-            println!("the run is too short to judge whether memory grows");
+            println!("the run is too short to check memory growth");
         } else {
             wrong.extend(self.nodes.iter().filter_map(Node::growth));
         }
@@ -115,12 +115,13 @@ impl<'c> Nodes<'c> {
             std::thread::sleep(Duration::from_secs(1));
         }
         let left = self.left();
-        println!("calls, actors, ports and sockets that are left: {left:?}");
+        println!("leaked calls, actors, ports and sockets: {left:?}");
         wrong.extend(left);
         let (records, answered) = self.records();
         let (deaths, panics) = (self.deaths(), self.logged("\"panic\""));
         let sums = format!(
-            "{calls} calls, {records} records, {answered} of them answered; {deaths} deaths declared, {panics} panics"
+            "{calls} calls, {records} CDRs, {answered} of them answered; {deaths} nodes declared down, \
+             {panics} panics"
         );
         println!("{sums}");
         if (records, answered, deaths, panics) != (calls, calls, 0, 0) {
@@ -142,7 +143,7 @@ impl<'c> Nodes<'c> {
             let now = usage::descriptors(self.cluster.pid(number)).others;
             let before = node.sockets_at_first;
             if now > before + CONNECTIONS {
-                left.push(format!("node {number}: {now} sockets, at first {before}"));
+                left.push(format!("node {number}: {now} sockets, initially {before}"));
             }
         }
         left
@@ -154,7 +155,7 @@ impl<'c> Nodes<'c> {
         let (mut all, mut answered, mut after) = (0, 0, String::new());
         loop {
             let page = api.list(&format!("/v1/cdrs?limit=500{after}"));
-            let page = page.expect("the node lists its records");
+            let page = page.expect("the node lists its CDRs");
             let Some(cursor) = page.last().and_then(|last| last["cursor"].as_str()) else {
                 return (all, answered);
             };

@@ -130,7 +130,7 @@ impl Provider {
     }
 
     pub fn offers(&self) -> MutexGuard<'_, Vec<Offer>> {
-        self.offers.lock().expect("no mock has panicked")
+        self.offers.lock().expect("lock not poisoned")
     }
 
     pub fn victim(&self) -> Option<String> {

@@ -39,7 +39,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub fn take(cluster: &Cluster) -> Self {
-        eventually(PHASE_TIMEOUT, "a node lists the work", || {
+        eventually(PHASE_TIMEOUT, "the API returns a snapshot", || {
             let api = cluster.any_api();
             let mut tasks = Vec::new();
             for kind in KINDS.iter().filter(|kind| matches!(kind.source, Source::Campaign | Source::Dialer)) {

@@ -181,7 +181,7 @@ impl Floor {
 
     /// Steps until no task is due and every agent is ready.
     fn finish(&self) {
-        eventually(2 * DEADLINE, "the lists are worked off", || {
+        eventually(2 * DEADLINE, "the lists are exhausted", || {
             self.work(usize::MAX);
             let soon = (jiff::Timestamp::now() + Duration::from_secs(120)).to_string();
             let is_done = |name: &str| {

@@ -108,7 +108,7 @@ fn own_history_gives_the_forecast_and_the_need() {
     assert!(sum(&coverage, "needed") > 0.0 && sum(&coverage, "scheduled") > 0.0);
     let halved = list("shift coverage --period this-week --shrinkage 50%");
     assert_eq!(sum(&halved, "needed"), 2.0 * sum(&coverage, "needed"));
-    eventually(DEADLINE, "the next hour's need", || {
+    eventually(DEADLINE, "the staffing requirement for the next hour", || {
         let board = api.get("/v1/board").ok()?.json;
         board["queues"].as_array()?.iter().find_map(|queue| queue["needed_next_hour"].as_u64())
     });

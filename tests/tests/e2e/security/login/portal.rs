@@ -72,7 +72,7 @@ fn a_portal_user_works_in_a_browser_until_disabled() {
 
     page.resize((400, 700));
     page.assert_accessible("portal-narrow");
-    eventually(DEADLINE, "the call has left", || {
+    eventually(DEADLINE, "the call bar disappears", || {
         (page.run("!document.querySelector('.call-bar')") == true).then_some(())
     });
     page.click("#dnd");

@@ -124,7 +124,7 @@ impl Party {
             Maker::Baresip(phone) => phone.hang_up(),
             Maker::Softphone(phone) => phone.hang_up(),
             Maker::Page(page) => page.shortcut("x"),
-            Maker::Desk(phone) => present(phone).expect("it talks").hang_up(),
+            Maker::Desk(phone) => present(phone).expect("an active call").hang_up(),
         }
     }
 
@@ -172,7 +172,7 @@ fn page_as_phone(cluster: &Cluster, program: &Path, hz: u32) -> Maker {
     page.run(SECURE_SOCKET);
     page.run(&MICROPHONE.replace("HZ", &hz.to_string()));
     page.run("document.getElementById('phone-on').click()");
-    eventually(DEADLINE, "the page is a phone", || (phone_state(&mut page) == "ready").then_some(()));
+    eventually(DEADLINE, "the softphone is ready", || (phone_state(&mut page) == "ready").then_some(()));
     page.shortcut("i");
     page.shows(DEADLINE, "Ready");
     Maker::Page(Box::new(page))
@@ -228,12 +228,12 @@ fn parties(cluster: &Cluster, behind: Phones, softphones: &Softphones, browser: 
 fn hear_each_other(parties: &mut [Party], calls: &[[usize; 2]]) {
     for &[caller, called] in calls {
         for (one, other) in [(caller, called), (called, caller)] {
-            let what = format!("{} hears {}", parties[one].name, parties[other].name);
+            let what = format!("{} receives audio from {}", parties[one].name, parties[other].name);
             let hz = parties[other].hz;
             parties[one].hears(hz, &what);
         }
         let (caller, called) = (parties[caller].name, parties[called].name);
-        println!("  {caller} has called {called}: both hear each other");
+        println!("  {caller} called {called}: two-way audio");
     }
 }
 
@@ -270,8 +270,8 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
             let count = nodes.iter().filter(|one| **one == node).count();
             assert!(count > 0, "{nodes:?}");
             cluster.kill(node);
-            println!("node {node}, which has {count} of these calls and the connections, is killed:");
-            eventually(DEADLINE, "other nodes have the calls", || (!owners(cluster).contains(&node)).then_some(()));
+            println!("killed node {node}, which owned the connections and {count} of these calls:");
+            eventually(DEADLINE, "the calls fail over", || (!owners(cluster).contains(&node)).then_some(()));
             hear_each_other(parties, round);
         }
         for &[caller, _] in round {
@@ -279,7 +279,7 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
         }
         let hung_up = Instant::now();
         for party in &mut *parties {
-            let what = format!("{} has no call any more", party.name);
+            let what = format!("{} is idle", party.name);
             let patience = if is_last { BACK_MAX } else { DEADLINE };
             eventually(patience, &what, || party.is_free().then_some(()));
             if is_last {

@@ -122,7 +122,7 @@ fn a_received_fax_is_due_for_e_mail_until_it_is_sent() {
     let fax = Box::new(inbound("fax:office", "+4930555001", "1 page"));
     world.propose(Command::Fax(tenant(), FaxChange::Received(fax)));
     let due = |world: &World| world.state(|state| state.fax_mail.values().next().map(|row| row.id));
-    let id = due(&world).expect("it is due");
+    let id = due(&world).expect("a pending fax e-mail");
     world.propose(Command::Fax(tenant(), FaxChange::Mailed(id)));
     assert_eq!(due(&world), None);
 }

@@ -186,7 +186,7 @@ fn retention_leaves_no_row_behind() {
     let mut world = staffed(&["amy"]);
     let message = with_file(&mut world, "a@example.org");
     let id = receive(&mut world, message.clone());
-    assert!(attempt(&mut world, Change::Receive(message)).is_err(), "the file has a conversation");
+    assert!(attempt(&mut world, Change::Receive(message)).is_err(), "the attachment already belongs to a conversation");
     with_file(&mut world, "never sent");
     receive(
         &mut world,

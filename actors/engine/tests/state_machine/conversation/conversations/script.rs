@@ -40,5 +40,5 @@ fn a_merge_into_a_closed_mail_keeps_the_queue_and_answers() {
     }
     let merged = row(&world, target);
     assert_eq!(merged.queue.as_str(), "support");
-    assert_eq!(merged.script.expect("kept").answers, ["known"]);
+    assert_eq!(merged.script.expect("script answers").answers, ["known"]);
 }

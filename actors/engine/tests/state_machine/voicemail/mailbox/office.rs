@@ -17,7 +17,7 @@ const CUSTOMER: &str = "+4930555001";
 
 fn site_with(name: &str, edit: impl FnOnce(&mut MailboxSpec)) -> Site {
     let mut site = house();
-    edit(site.mailboxes.all.get_mut(&name.into()).expect("a box"));
+    edit(site.mailboxes.all.get_mut(&name.into()).expect("configured mailbox"));
     site
 }
 

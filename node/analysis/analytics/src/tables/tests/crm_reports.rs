@@ -147,7 +147,7 @@ fn a_case_without_a_number_has_that_of_its_customer() {
     centre.crm(CrmChange::Case(Box::new(CaseChange::Open(case))));
     assert_eq!(centre.query("SELECT customer_number FROM cases"), [ANN]);
 
-    let db = backfill(&centre.0.copy.rows, &site).expect("a copy");
+    let db = backfill(&centre.0.copy.rows, &site).expect("backfilled database");
     let index = SearchIndex::from_connection(db.into());
     let found = index.ids(Collection::Cases, &Query::digits(ANN), 0..u64::MAX, true, 9);
     assert_eq!(found.expect("indexed").len(), 1);

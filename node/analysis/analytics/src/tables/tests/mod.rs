@@ -193,7 +193,7 @@ impl Centre {
     /// The result's rows, with `|` between the values.
     fn query(&self, sql: &str) -> Vec<String> {
         let site = self.0.state(|state| state.site(&tenant()).cloned()).expect("the site");
-        let db = backfill(&self.0.copy.rows, &site).expect("a copy");
+        let db = backfill(&self.0.copy.rows, &site).expect("backfilled database");
         let zone = TimeZone::get(ZONE).expect("a zone");
         let job = Job::new("", sql).with_period((hour(0), hour(48)), TimeMs(self.0.now), &zone);
         let cell = |value: &serde_json::Value| match (value.as_f64(), value.as_str()) {

@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn a_trial_goes_on_for_those_who_see_no_numbers() {
         let portion = CandidateBatch { after: Some("K10002345".into()), ..CandidateBatch::default() };
-        let next = tried(&portion, false).next.expect("customers follow");
+        let next = tried(&portion, false).next.expect("a next page");
         let answer = format!("{{\"next\":\"{next}\"}}");
         let mask = Mask::new(PrivacyLevel::LastFour, None);
         assert_eq!(mask.redact_json(answer.clone()), answer);

@@ -257,7 +257,7 @@ mod tests {
     fn a_player_gets_the_part_that_it_asks_for() {
         let asked = |text: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert(header::RANGE, text.parse().expect("a value"));
+            headers.insert(header::RANGE, text.parse().expect("valid header value"));
             range(&headers, 1_000)
         };
         assert_eq!(asked("bytes=0-"), Some((0, 1_000)));

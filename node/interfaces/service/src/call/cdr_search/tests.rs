@@ -392,7 +392,7 @@ fn the_index_finds_every_format_of_a_number() {
     for (id, number) in (1_u64..).zip(numbers) {
         rows.replace(Table::Cdr, &id.to_be_bytes(), record(id, number, 0, 0, "Answered"));
     }
-    let db = strowger_analytics::sqlite::backfill(&rows, &site).expect("a copy");
+    let db = strowger_analytics::sqlite::backfill(&rows, &site).expect("backfill succeeds");
     let indexes = [SearchIndex::from_connection(db.into()), SearchIndex::default()];
     for shows in [PrivacyLevel::Full, PrivacyLevel::LastFour, PrivacyLevel::Nothing] {
         for (number, order) in

@@ -43,8 +43,8 @@ fn best_answer_comes_first_in_every_writing() {
         assert_eq!(first(question), entries[wanted].question, "{question}");
     }
     assert!(index.find("zebra", 3).is_empty());
-    assert!(index.find("g", 3).is_empty(), "no word of its own");
-    assert_eq!(index.find(" ?! ", 2).len(), 2, "no question: the first ones");
+    assert!(index.find("g", 3).is_empty(), "short terms match only whole words");
+    assert_eq!(index.find(" ?! ", 2).len(), 2, "an empty query returns the first entries");
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn ten_thousand_answers_are_searched() {
     });
     let began = Instant::now();
     let index = FaqIndex::new(entries.collect());
-    println!("sorted in {:?}", began.elapsed());
+    println!("indexed in {:?}", began.elapsed());
     for (question, expected) in [("the noise of the dryer 77", 10), ("保修期", 10), ("ee", 0)] {
         let began = Instant::now();
         let found = index.find(question, 10).len();

@@ -190,11 +190,11 @@ mod tests {
         for _ in 0..3 {
             taken.extend(places.take(at(1), true).await);
         }
-        assert!(places.take(at(1), true).await.is_none(), "half of six");
+        assert!(places.take(at(1), true).await.is_none(), "one source gets half of the six phone slots");
         for source in 2..10 {
             taken.extend(places.take(at(source), false).await);
         }
-        assert_eq!(taken.len(), 5, "two strangers");
+        assert_eq!(taken.len(), 5, "untrusted sources get two slots");
         for source in 11..14 {
             taken.extend(places.take(at(source), true).await);
         }

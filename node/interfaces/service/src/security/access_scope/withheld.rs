@@ -66,7 +66,7 @@ impl WithheldNumbers {
             self.redact_value(&mut value);
             serde_json::from_value(value)
         });
-        redacted.expect("API objects round-trip through JSON, and texts stay texts")
+        redacted.expect("API objects round-trip through JSON, and strings remain strings")
     }
 
     fn redact_value(&self, value: &mut Value) {

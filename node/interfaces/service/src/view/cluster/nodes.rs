@@ -316,6 +316,6 @@ mod tests {
         };
         assert_eq!(held(reach(&members, 1, false)), [true, true]);
         assert_eq!(held(reach(&members, 1, true)), [true, false]);
-        assert_eq!(held(reach(&members, 2, true)), [false, false], "a new start");
+        assert_eq!(held(reach(&members, 2, true)), [false, false], "after a restart");
     }
 }

@@ -291,7 +291,7 @@ mod tests {
         assert_eq!(shown.nodes[1].down_since_at, Some(TimeMs(5).into()));
         let ends: Vec<_> = shown.backups.iter().map(|one| one.gone_at.clone()).collect();
         let later = TimeMs(2 + 14 * DAY_MS).rfc3339();
-        assert_eq!(ends, [None, Some(later.as_str().into())], "one is by hand, one is newer");
+        assert_eq!(ends, [None, Some(later.as_str().into())], "the manual backup never expires, and the newest is not listed");
     }
 
     #[test]

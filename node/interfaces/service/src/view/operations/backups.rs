@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn newest_backup_of_any_node_counts() {
         let none = || BackupStatus::default();
-        assert!(found([none(), none()], 1).is_empty(), "it is new");
+        assert!(found([none(), none()], 1).is_empty(), "a new cluster has a grace period");
         let wanted = ["the cluster has no backup"];
         assert_eq!(found([none(), none()], 3), wanted);
         assert!(found([taken(1), taken(8)], 9).is_empty());

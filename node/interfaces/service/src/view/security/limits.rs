@@ -293,6 +293,6 @@ trunk = "telco"
         let payer = Payer::Extension("1003".into());
         let own = limit_report(&state, &site.tenant, payer, now).expect("an extension");
         let shown = own.limits.iter().map(|one| (&*one.limit, &*one.most));
-        assert_eq!(shown.collect::<Vec<_>>(), [("calls_out", "4")], "the usual");
+        assert_eq!(shown.collect::<Vec<_>>(), [("calls_out", "4")], "the default limit");
     }
 }

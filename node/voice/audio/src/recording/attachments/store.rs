@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn corruption_is_detected_and_interrupted_writes_are_deleted() {
-        let data = tempfile::tempdir().expect("a folder");
+        let data = tempfile::tempdir().expect("a temporary directory");
         let (store, id) = (AttachmentStore::new(data.path()), AttachmentId(7));
         let file = AttachmentFile { id, bytes: 5, hash: BlobId(*blake3::hash(b"hello").as_bytes()) };
         store.put(id, b"jello").expect("written");

@@ -53,7 +53,7 @@ fn tone() -> Vec<u8> {
 
 /// An engine that runs these shell commands, with a cache of `capacity` bytes. Its directory contains `tone.wav`.
 fn bench(commands: &str, room: usize) -> Bench {
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("temp dir");
     let (place, script) = (folder.path(), folder.path().join("speaks"));
     fs::write(place.join("tone.wav"), tone()).expect("written");
     let commands = format!("cd {}\n{commands}", place.display());
@@ -106,9 +106,9 @@ fn name(name: &str, language: Option<Language>, own_words: Option<&str>) -> Spok
 async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
     // Hold every permit so that no process starts: it would need real time, which the paused clock skips.
     let bench = bench("cat tone.wav", usize::MAX);
-    let places = u32::try_from(limits::SPEAKING_AT_ONCE).expect("few");
+    let places = u32::try_from(limits::SPEAKING_AT_ONCE).expect("fits in u32");
     let taken = bench.voices.places.acquire_many(places).await;
-    let _taken = taken.expect("they stay open");
+    let _taken = taken.expect("semaphore is open");
     let (speech, begun) = (SystemPrompts::load(), tokio::time::Instant::now());
     for language in Language::ALL {
         let text = name("Anna Meyer", Some(language), None);
@@ -123,7 +123,7 @@ async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
     let site = Site { own_words: [("de".to_owned(), own)].into(), ..Site::default() };
     let text = name("Anna Meyer", None, Some("de"));
     let heard = bench.hears(&speech, site, &text).await;
-    assert_eq!(heard, Clip::from_wav(&tone()).expect("a sound").pcm());
+    assert_eq!(heard, Clip::from_wav(&tone()).expect("valid audio").pcm());
 }
 
 #[tokio::test]
@@ -191,7 +191,7 @@ async fn only_so_many_programs_speak_at_once() {
     }
     let seen = bench.lines("seen").into_iter();
     let seen: Vec<usize> = seen.filter_map(|line| line.trim().parse().ok()).collect();
-    assert_eq!(seen.len(), texts, "the late text was never begun");
+    assert_eq!(seen.len(), texts, "the timed-out request never started a process");
     assert_eq!(seen.iter().max(), Some(&limits::SPEAKING_AT_ONCE), "{seen:?}");
 }
 
@@ -204,11 +204,11 @@ async fn texts_without_time_are_left_for_the_next_request() {
     voice.until = Instant::now();
     let speaking = tokio::task::spawn_blocking(move || {
         for text in ["One", "Two", "Three"] {
-            voice.synthesize(&english(text)).expect("the site is read on");
+            voice.synthesize(&english(text)).expect("site loading continues");
         }
         voice.incomplete_error()
     });
-    let left = speaking.await.expect("no panic").expect("two are left");
+    let left = speaking.await.expect("no panic").expect("two prompts remain");
     let told = "2 of 3 TTS prompts are not synthesised yet";
     assert_eq!((&*left.code, &*left.what), (code::TEXTS_LEFT, told));
 }
@@ -219,7 +219,7 @@ async fn sounds_beyond_the_memory_are_spoken_anew() {
     let bench = bench("cat >> said; echo >> said\ncat tone.wav", 2 * 4 * 4_500);
     for text in ["One", "Two", "One", "Three", "One", "Two"] {
         let spoken = bench.voices.synthesize(&english(text), SOON).await;
-        spoken.expect("a sound");
+        spoken.expect("valid audio");
     }
     assert_eq!(bench.lines("said"), ["One", "Two", "Three", "Two"]);
 }

@@ -214,7 +214,7 @@ mod tests {
 
     #[tokio::test]
     async fn program_gets_nothing_of_the_daemon_but_its_text() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let script = folder.path().join("script");
         // The limits are applied before the text is written.
         let text = r"read text
@@ -228,7 +228,7 @@ echo
 ";
         std::fs::write(&script, text).expect("written");
         let told = run(&format!("sh {}", script.display())).await;
-        let told = told.expect("it runs");
+        let told = told.expect("script succeeds");
         let told: Vec<&str> = told.lines().collect();
         let [variables, files, core, memory, descriptors @ ..] = &told[..] else {
             panic!("{told:?}");
@@ -237,7 +237,7 @@ echo
         let known = ["HOME", "LANG", "PATH", "TMPDIR", "PWD", "OLDPWD", "SHLVL", "_"];
         let mut others = variables.split_whitespace();
         assert!(others.all(|name| known.contains(&name)), "{variables}");
-        assert_eq!(*files, "0", "its folder is empty");
+        assert_eq!(*files, "0", "the working directory is empty");
         // The shell opens its script as descriptor 10 or higher.
         let open = descriptors.iter().copied();
         let open: Vec<&str> = open.filter(|one| one.len() == 1).collect();
@@ -251,15 +251,15 @@ echo
         let missing = TtsError::Missing("no-such-program".to_owned());
         assert_eq!(run("no-such-program -v").await, Err(missing));
         assert_eq!(run("cat /dev/zero").await, Err(TtsError::TooLong));
-        let failed = run("ls /no/such/folder").await.expect_err("it fails");
+        let failed = run("ls /no/such/folder").await.expect_err("command fails");
         assert!(failed.to_string().contains("/no/such/folder"), "{failed}");
-        let silent = run("false").await.expect_err("it fails");
+        let silent = run("false").await.expect_err("command fails");
         assert!(silent.to_string().contains('1'), "{silent}");
     }
 
     #[tokio::test]
     async fn a_program_ends_with_what_it_has_started() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("temp dir");
         let (script, number) = (folder.path().join("slow"), folder.path().join("number"));
         let text = format!("sleep 60 &\necho $! > {}\nwait\n", number.display());
         std::fs::write(&script, text).expect("written");
@@ -271,7 +271,7 @@ echo
             }
         };
         tokio::select! {
-            said = run(&command) => panic!("it goes on for a minute: {said:?}"),
+            said = run(&command) => panic!("the script should run for a minute: {said:?}"),
             () = begun => {}
         }
         let status = format!("/proc/{}/stat", sleeper().trim());
@@ -284,6 +284,6 @@ echo
         while !is_over() && Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        assert!(is_over(), "it is killed");
+        assert!(is_over(), "the grandchild is killed");
     }
 }

@@ -93,11 +93,11 @@ mod tests {
 
     #[test]
     fn a_spoken_text_is_cut_and_as_loud_as_the_words() {
-        let clip = decode_clip(file(), "Hello").expect("a sound");
+        let clip = decode_clip(file(), "Hello").expect("valid audio");
         assert_eq!(clip.duration_ms(), 1_060);
         let peak = clip.pcm().iter().map(|one| one.unsigned_abs()).max();
         assert_eq!(peak, Some(16_422));
-        let next = decode_clip(file(), ". It costs").expect("a sound");
+        let next = decode_clip(file(), ". It costs").expect("valid audio");
         assert_eq!(next.duration_ms(), 1_360, "after the end of a sentence");
         assert_eq!(decode_clip(Vec::new(), "").err(), Some(TtsError::Silence));
         let silence = Clip::from_pcm(vec![0; 100]).to_wav();
@@ -110,7 +110,7 @@ mod tests {
         for length in [0_u32, 0x7fff_f000, u32::MAX] {
             let mut file = file();
             file[40..44].copy_from_slice(&length.to_le_bytes());
-            let clip = decode_clip(file, "Hello").expect("a sound");
+            let clip = decode_clip(file, "Hello").expect("valid audio");
             assert_eq!(clip.duration_ms(), 1_060, "{length}");
         }
     }

@@ -74,7 +74,7 @@ async fn the_usual_program_speaks_both_languages() {
         let utterance = Utterance::new(None, text);
         let spoken = TtsCommand::new(USUAL_PROGRAM).run(&utterance).await;
         let file = spoken.expect("`packaging/setup.sh test` installs espeak-ng");
-        let clip = sound::decode_clip(file, text).expect("a sound");
+        let clip = sound::decode_clip(file, text).expect("valid audio");
         let ms = clip.duration_ms();
         assert!((500..5_000).contains(&ms), "{text}: {ms} ms");
     }

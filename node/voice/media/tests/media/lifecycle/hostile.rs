@@ -72,12 +72,12 @@ fn check() -> Vec<u8> {
     let check = StunMessage::binding_request("here:there", TransId::new(), true, 1, 1, true);
     let mut buffer = [0; 300];
     let length = check.to_bytes(Some(PASSWORD.as_bytes()), &mut buffer, code);
-    buffer[..length.expect("room")].to_vec()
+    buffer[..length.expect("fits")].to_vec()
 }
 
 /// This process's resident memory, in KiB.
 fn resident_kib() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+    let status = std::fs::read_to_string("/proc/self/status").expect("readable procfs");
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let word = line.and_then(|rest| rest.split_whitespace().next());
     word.and_then(|word| word.parse().ok()).expect("a number")
@@ -88,7 +88,7 @@ fn wait_until_read(port: u16) {
     let give_up = Instant::now() + PATIENCE;
     let own = format!(":{port:04X}");
     loop {
-        let sockets = std::fs::read_to_string("/proc/net/udp").expect("Linux has it");
+        let sockets = std::fs::read_to_string("/proc/net/udp").expect("readable procfs");
         let is_waiting = sockets.lines().any(|line| {
             let fields: Vec<&str> = line.split_whitespace().collect();
             let is_own = fields.get(1).is_some_and(|local| local.ends_with(&own));
@@ -122,7 +122,7 @@ struct Browser {
 impl Browser {
     fn new() -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         let key = rcgen::KeyPair::generate().expect("a key");
         let params = rcgen::CertificateParams::default();
         let made = params.self_signed(&key).expect("a certificate");
@@ -167,10 +167,10 @@ impl Browser {
 
     /// Runs the DTLS handshake and returns the datagrams sent.
     fn shakes(&self, to: SocketAddr) -> Vec<Vec<u8>> {
-        let config = Arc::new(Config::builder().build().expect("usual settings"));
+        let config = Arc::new(Config::builder().build().expect("default config"));
         let mut dtls = Dtls::new_12(config, self.certificate.clone(), Instant::now());
         dtls.set_active(true);
-        dtls.handle_timeout(Instant::now()).expect("begins");
+        dtls.handle_timeout(Instant::now()).expect("starts");
         let (mut sent, mut room, mut is_over) = (Vec::new(), [0; 4_096], false);
         loop {
             loop {
@@ -188,11 +188,11 @@ impl Browser {
                 return sent;
             }
             let mut buffer = [0; 2_000];
-            let length = self.socket.recv(&mut buffer).expect("it goes on");
+            let length = self.socket.recv(&mut buffer).expect("next flight");
             // STUN responses may still arrive.
             if (20..=63).contains(&buffer[0]) {
-                dtls.handle_timeout(Instant::now()).expect("goes on");
-                dtls.handle_packet(&buffer[..length]).expect("fits");
+                dtls.handle_timeout(Instant::now()).expect("handles the timeout");
+                dtls.handle_packet(&buffer[..length]).expect("valid DTLS");
             }
         }
     }
@@ -248,7 +248,7 @@ fn changed_datagrams_end_nothing_and_leave_nothing() {
     let at = browser.join(&engine, LegKey(3));
     let checks: Vec<Vec<u8>> = (0..8).map(|_| check()).collect();
     send(&mut dice, &checks, CHECKS, &browser.socket, at);
-    println!("{CHECKS} checks of the way");
+    println!("{CHECKS} connectivity checks");
 
     // Some of those looked like DTLS, and a leg allows only a few handshakes, so use a new leg.
     let flights = browser.shakes(browser.join(&engine, LegKey(4)));
@@ -260,7 +260,7 @@ fn changed_datagrams_end_nothing_and_leave_nothing() {
         send(&mut dice, &flights, OF_ONE_LEG, &browser.socket, at);
         engine.close(leg).expect("open");
     }
-    println!("{HANDSHAKES} datagrams of handshakes");
+    println!("{HANDSHAKES} DTLS datagrams");
 
     assert_eq!(PANICS.load(Ordering::Relaxed), 0, "nothing panics");
     let grown = resident_kib().saturating_sub(before);
@@ -272,5 +272,5 @@ fn changed_datagrams_end_nothing_and_leave_nothing() {
     engine.bridge(one.leg, other.leg).expect("bridges");
     one.talk(Codec::Pcmu, 7);
     let heard = other.listen_for(Duration::from_secs(5));
-    assert_eq!(heard.expect("the engine goes on").payload, [7; 160]);
+    assert_eq!(heard.expect("the engine still relays").payload, [7; 160]);
 }

@@ -59,7 +59,7 @@ impl Hall {
         let start = Instant::now();
         let exchange = SimulatedEngine::new(EngineConfig::default(), start);
         let socket = UdpSocket::bind((PHONES, 0)).expect("binds");
-        socket.set_read_timeout(Some(PATIENCE)).expect("sets");
+        socket.set_read_timeout(Some(PATIENCE)).expect("sets the read timeout");
         Self {
             exchange: exchange.expect("starts"),
             start,
@@ -116,7 +116,7 @@ impl Hall {
         let ear = match &phone.says {
             Says::Tone(hz) => Ear::Tone(ToneMeter::new(*hz)),
             Says::Speech(said) => Ear::Speech(SpeechMeter::new(Arc::clone(said), phone.clock)),
-            Says::Nothing => panic!("{from} says nothing"),
+            Says::Nothing => panic!("{from} sends silence"),
         };
         self.ears.push((to, ear));
     }
@@ -150,7 +150,7 @@ impl Hall {
             // The kernel may need a moment to deliver the packets.
             let taken = totals.packets_received;
             let is_over = began.elapsed() > PATIENCE;
-            assert!(!is_over, "the engine took {taken} of {} packets", self.sent);
+            assert!(!is_over, "the engine received {taken} of {} packets", self.sent);
         }
     }
 
@@ -159,7 +159,7 @@ impl Hall {
         let mut bytes = [0; 1_500];
         while self.received < sent {
             let received = self.socket.recv_from(&mut bytes);
-            let (length, source) = received.expect("what was sent arrives");
+            let (length, source) = received.expect("packet in time");
             let Some(number) = self.phones.iter().position(|phone| phone.to == source) else {
                 continue;
             };

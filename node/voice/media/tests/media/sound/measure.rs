@@ -303,7 +303,7 @@ fn find(heard: &[f64], said: &[f64]) -> Found {
     });
     let found = near.map(|place| Found::at(place, heard, said));
     let best = found.max_by(|one, other| one.likeness.total_cmp(&other.likeness));
-    best.expect("there are places")
+    best.expect("at least one candidate")
 }
 
 fn rough(sound: &[f64]) -> Vec<f64> {
@@ -345,7 +345,7 @@ mod tests {
         play(|at| change(at, says.sample(at, RATE)), &mut ear);
         match ear {
             Ear::Tone(meter) => meter.heard(),
-            Ear::Speech(_) => panic!("it was a tone"),
+            Ear::Speech(_) => panic!("expected a tone meter"),
         }
     }
 
@@ -357,7 +357,7 @@ mod tests {
         play(|at| sample(&said, at as usize), &mut ear);
         match ear {
             Ear::Speech(meter) => meter.heard(),
-            Ear::Tone(_) => panic!("it was speech"),
+            Ear::Tone(_) => panic!("expected a speech meter"),
         }
     }
 
@@ -373,7 +373,7 @@ mod tests {
         });
         assert!(lossy.gap_ms > 19.0, "a lost packet: {} ms", lossy.gap_ms);
         let soft = tone(1_000, |_, sample| sample / 2);
-        assert!(soft.level_db < -5.0, "half the size: {} dB", soft.level_db);
+        assert!(soft.level_db < -5.0, "half amplitude: {} dB", soft.level_db);
         let high = tone(1_005, |_, sample| sample);
         assert!((4.5..5.5).contains(&high.off_hz), "{} Hz", high.off_hz);
         let other = tone(600, |_, sample| sample);

@@ -54,7 +54,7 @@ fn connect(hall: &mut Hall) -> Vec<Way> {
     };
     let (g711, g722, opus) = (Codec::Pcma, Codec::G722, Codec::Opus);
     for (there, back, codecs) in [
-        ("G.711, relayed", "G.711, the other way", [g711, g711]),
+        ("G.711, relayed", "G.711, reverse direction", [g711, g711]),
         ("G.711 to G.722", "G.722 to G.711", [g711, g722]),
         ("G.711 to Opus", "Opus to G.711", [g711, opus]),
         ("G.722 to Opus", "Opus to G.722", [g722, opus]),
@@ -89,8 +89,8 @@ fn connect(hall: &mut Hall) -> Vec<Way> {
         hall.engine().mix(leg, &sources).expect("mixes");
     }
     for (name, from, to) in [
-        ("three talk, G.711", first, second),
-        ("three talk, to G.722", first, third),
+        ("conference, G.711", first, second),
+        ("conference, to G.722", first, third),
         ("agent to caller", agent, caller),
         ("whisper to agent", supervisor, agent),
     ] {
@@ -116,12 +116,12 @@ fn judge(seconds: u64) {
     let ((ways, tones), (_, speech)) = std::thread::scope(|scope| {
         let speech = scope.spawn(|| hear(seconds, Some(announcements())));
         let tones = hear(seconds, None);
-        (tones, speech.join().expect("speech is heard"))
+        (tones, speech.join().expect("speech thread"))
     });
     println!(
-        "{seconds} s of a tone and of speech; the clocks of two phones differ by {} ppm\n\n\
-         | way | level dB | off Hz, median / most | longest gap ms | delay ms, median / most |\n\
-         |---|---|---|---|---|",
+        "{seconds} s of a tone and of speech; the clocks of two phones differ by {} ppm\n\n| path | \
+         level dB | offset Hz, median / max | longest gap ms | delay ms, median / max \
+         |\n|---|---|---|---|---|",
         2 * FAST
     );
     let mut faults = Vec::new();
@@ -134,7 +134,7 @@ fn judge(seconds: u64) {
             Wanted::Nothing => {
                 let trace_db = tone.heard().trace_db;
                 println!("| {} | {trace_db:.0} | – | – | – |", way.name);
-                vec![Limit("trace, dB", trace_db, TRACE_DB)]
+                vec![Limit("leakage, dB", trace_db, TRACE_DB)]
             }
         };
         for Limit(what, found, most) in limits {
@@ -162,7 +162,7 @@ fn compare(name: &str, tone: &ToneHeard, speech: &SpeechHeard, late_ms: f64) -> 
         Limit("frequency in a second, Hz", tone.off_hz_most, OFF_HZ_MOST),
         Limit("gap, ms", tone.gap_ms, GAP_MS),
         Limit("delay, ms", speech.delay_ms_most, late_ms),
-        Limit("unclear speech", speech.unclear, UNCLEAR),
+        Limit("unmatched speech", speech.unclear, UNCLEAR),
     ]
 }
 

@@ -70,11 +70,11 @@ fn offers_of_phones_are_answered_as_the_line_wants() {
         ("pjsip, optional with two sections", vec![savp, &cm80, "m=audio 4002 RTP/AVP 8"], optional(Counter80)),
         ("zoiper", vec![savp, &long_cm, &cm32], only(Counter32)),
         ("freeswitch", vec![savp, &gcm8, &gcm128, &gcm256, &cm80], only(Gcm256)),
-        ("a name for its key", vec![savp, &named], only(Counter32)),
+        ("with MKI", vec![savp, &named], only(Counter32)),
         ("no padding", vec![savp, &bare], only(Gcm128)),
         ("phonerlite without keys", vec![savp], unknown),
         ("several keys", vec![savp, &two], unknown),
-        ("terms beyond the key", vec![savp, &open], unknown),
+        ("session parameters", vec![savp, &open], unknown),
     ] {
         let offer = phone(&lines);
         let found = |local: &LocalMedia| match answer(&offer, local) {
@@ -94,19 +94,19 @@ fn an_answer_has_one_key_in_the_terms_of_the_offer() {
     let line = format!("a=crypto:4 AES_CM_128_HMAC_SHA1_80 inline:{theirs}|2^20|1:4");
     for transport in ["RTP/AVP", "RTP/SAVP"] {
         let section = format!("m=audio 4000 {transport} 8");
-        let answered = answer(&phone(&[&section, &line]), &wanted()).expect("fits");
+        let answered = answer(&phone(&[&section, &line]), &wanted()).expect("negotiation succeeds");
         let keys = answered.srtp.expect("encrypted");
         assert_eq!((keys.theirs.as_bytes(), keys.mki), (&[7; 30][..], 4));
-        let sdp = parse(&answered.sdp).expect("ours");
-        let ours = sdp.audio().expect("sound");
+        let sdp = parse(&answered.sdp).expect("our SDP parses");
+        let ours = sdp.audio().expect("audio section");
         assert_eq!(ours.protocol, transport);
         let own: Vec<_> = ours.crypto.iter().map(|own| (own.tag, own.key)).collect();
         assert_eq!(own, [(4, keys.ours)]);
     }
     // Only one of two sections is accepted.
     let sections = ["m=audio 4000 RTP/AVP 8", "m=audio 4002 RTP/SAVP 8", &line];
-    let answered = answer(&phone(&sections), &wanted()).expect("fits");
-    let sdp = parse(&answered.sdp).expect("ours");
+    let answered = answer(&phone(&sections), &wanted()).expect("negotiation succeeds");
+    let sdp = parse(&answered.sdp).expect("our SDP parses");
     let ports: Vec<u16> = sdp.media.iter().map(|media| media.port).collect();
     assert_eq!(ports, [0, 20_000]);
     assert_eq!(answered.remote.map(|remote| remote.port()), Some(4_002));
@@ -119,9 +119,9 @@ fn both_sides_agree_on_the_same_two_keys() {
         assert_eq!(first.matches("a=crypto:").count(), 3, "{first}");
         assert!(first.contains(&format!("m=audio 20000 {transport} ")));
         ours.previous = Some(first.clone());
-        let answered = answer(&first, &wanted()).expect("fits");
+        let answered = answer(&first, &wanted()).expect("negotiation succeeds");
         let there = answered.srtp.expect("encrypted");
-        let here = accept_answer(&answered.sdp, &ours).expect("fits");
+        let here = accept_answer(&answered.sdp, &ours).expect("negotiation succeeds");
         let here = here.srtp.expect("encrypted");
         assert_eq!((here.ours, here.theirs), (there.theirs, there.ours));
         assert_eq!(here.ours.suite(), Suite::Gcm256);
@@ -154,14 +154,14 @@ fn our_key_stays_while_theirs_changes() {
         phone(&["m=audio 4000 RTP/SAVP 8", &line, more])
     };
     let mut ours = required();
-    let first = answer(&with(1, "a=sendrecv"), &ours).expect("fits");
+    let first = answer(&with(1, "a=sendrecv"), &ours).expect("negotiation succeeds");
     ours.previous = Some(first.sdp.clone());
     // Another node takes over the leg: it has our last SDP, but freshly generated keys.
     ours.protection = SrtpPolicy::Required(LocalSrtpKeys::draw());
-    let held = answer(&with(1, "a=sendonly"), &ours).expect("fits");
+    let held = answer(&with(1, "a=sendonly"), &ours).expect("negotiation succeeds");
     assert_eq!(held.srtp, first.srtp);
-    let anew = answer(&with(2, "a=sendrecv"), &ours).expect("fits");
-    let (before, now) = (first.srtp.expect("one"), anew.srtp.expect("one"));
+    let anew = answer(&with(2, "a=sendrecv"), &ours).expect("negotiation succeeds");
+    let (before, now) = (first.srtp.expect("encrypted"), anew.srtp.expect("one"));
     assert_eq!(now.ours, before.ours);
     assert_ne!(now.theirs, before.theirs);
     // Our own offers carry only that key.

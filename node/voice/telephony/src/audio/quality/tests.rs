@@ -19,15 +19,15 @@ fn a_far_end_is_missed_after_two_seconds_of_talk() {
     sound.on_rtp_stopped(2 * SECOND, 0, began);
     sound.check_no_audio(false, began + SECOND);
     sound.check_no_audio(true, began + 2 * SECOND);
-    assert_eq!(sound.live_quality(began + 2 * SECOND), None, "it has just begun");
+    assert_eq!(sound.live_quality(began + 2 * SECOND), None, "the conversation has just started");
     let late = began + 3 * SECOND;
     sound.check_no_audio(true, late);
-    let live = sound.live_quality(late).expect("it is missed");
+    let live = sound.live_quality(late).expect("flagged as silent");
     assert!(live.is_silent && live.so_far.no_sound);
     assert!(!sound.is_no_audio_confirmed(late) && sound.is_no_audio_confirmed(late + SECOND));
 
     sound.on_rtp_resumed(began + 5 * SECOND);
-    let live = sound.live_quality(began + 9 * SECOND).expect("it was missed");
+    let live = sound.live_quality(began + 9 * SECOND).expect("earlier silence is recorded");
     assert!(!live.is_silent && !live.so_far.no_sound);
     assert_eq!(live.so_far.silent_ms, 4_000);
 }
@@ -61,7 +61,7 @@ fn who_is_on_hold_is_not_missed() {
     sound.check_no_audio(false, began + 5 * SECOND);
     sound.set_audio(&Audio::Bridge(LegId(2)), resumed);
     sound.check_no_audio(true, resumed + SECOND);
-    let live = sound.live_quality(resumed).expect("it was missed before");
+    let live = sound.live_quality(resumed).expect("earlier silence is recorded");
     assert!(!live.is_silent);
     assert_eq!(live.so_far.silent_ms, 3_000);
 }
@@ -93,12 +93,12 @@ fn counts_become_figures_of_both_directions() {
     assert_eq!(sound.rtcp_sent.map(loss), Some((1, 0, 10)));
     assert_eq!(sound.rtcp_received.map(loss), Some((0, 25, 25)));
     assert!(sound.take_update(now).is_some_and(|live| !live.hears_nothing));
-    assert_eq!(sound.take_update(now), None, "it is told once");
+    assert_eq!(sound.take_update(now), None, "an update is reported once");
 
     // The phone still sends RTCP reports, but has received none of our packets.
     stats.sent_when_reported += 250;
     stats.remote_reports = 3;
-    assert_eq!(sound.measure(&stats), None, "and nothing has come from it");
+    assert_eq!(sound.measure(&stats), None, "no RTP was received from it either");
     let live = sound.live_quality(now).expect("measured");
     assert!(live.hears_nothing && live.mos < 120, "{live:?}");
 }
@@ -119,9 +119,9 @@ fn poor_audio_from_phones_is_an_alarm_until_it_recovers() {
         quality.judge(&conditions);
         conditions.list().len()
     };
-    assert_eq!(minute(2, 100), 0, "two legs prove nothing");
+    assert_eq!(minute(2, 100), 0, "two legs are too few");
     assert_eq!(minute(3, 100), 1);
-    assert_eq!(minute(1, 100), 1, "it is still bad");
+    assert_eq!(minute(1, 100), 1, "quality is still poor");
     assert_eq!(minute(4, 0), 0);
     let [(kind, phones), (_, trunks)] = quality.scores();
     assert_eq!(trunks, MosHistogram::default());

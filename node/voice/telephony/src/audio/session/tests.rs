@@ -58,15 +58,15 @@ fn caller_gets_fuller_sound_only_if_the_other_party_has_it() {
         (OPUS, Some(W), U),
         (OPUS, None, U),
     ] {
-        let offer = Offer::parse(Some(&phone(offered))).expect("fits");
+        let offer = Offer::parse(Some(&phone(offered))).expect("compatible SDP");
         let mut session = session(&engine, &offer.codecs);
         session.prefer_codec(other);
-        session.answer(&engine, &phone(offered)).expect("fits");
+        session.answer(&engine, &phone(offered)).expect("compatible SDP");
         assert_eq!(session.codec(), wanted, "{offered} {other:?}");
         engine.close(leg_key(LegId(1))).expect("open");
     }
     let twice = phone("96 98 0\r\na=rtpmap:96 opus/48000/2\r\na=rtpmap:98 opus/48000/2");
-    assert_eq!(Offer::parse(Some(&twice)).expect("fits").codecs, [O, U]);
+    assert_eq!(Offer::parse(Some(&twice)).expect("compatible SDP").codecs, [O, U]);
     let late = Offer::parse(None).expect("we make the offer");
     assert_eq!(late.codecs, [U, A]);
 }
@@ -77,7 +77,7 @@ fn opus_stays_through_a_takeover() {
     let mut before = session(&engine, &[O, A]);
     let offer = before.offer();
     assert!(offer.contains("RTP/AVP 107 8 0 101 102\r\n"), "{offer}");
-    before.accept_answer(&engine, &phone(OPUS)).expect("fits");
+    before.accept_answer(&engine, &phone(OPUS)).expect("compatible SDP");
     let (ours, theirs) = before.descriptions();
     let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
     let far = FarEnd::UNKNOWN;
@@ -96,9 +96,9 @@ fn codec_stays_through_changes_and_a_takeover() {
     let engine = engine(31_900);
     let mut before = session(&engine, &[W, A]);
     assert!(before.offer().contains("RTP/AVP 9 8 0 "));
-    before.accept_answer(&engine, &phone("9 0")).expect("fits");
+    before.accept_answer(&engine, &phone("9 0")).expect("compatible SDP");
     // The phone re-offers the same codecs in another order, and we answer with the active one.
-    assert!(before.stage_offer(&phone("0 9")).expect("fits"));
+    assert!(before.stage_offer(&phone("0 9")).expect("compatible SDP"));
     before.commit_offer(&engine).expect("an answer");
     assert_eq!(before.codecs(), [W, A, U]);
     let (ours, theirs) = before.descriptions();
@@ -108,11 +108,11 @@ fn codec_stays_through_changes_and_a_takeover() {
     let mut after = after.expect("resumes");
     assert_eq!(after.codec(), W);
     // The phone switches to G.711. From then on we no longer offer G.722, but still accept it.
-    assert!(!after.stage_offer(&phone("0")).expect("fits"));
+    assert!(!after.stage_offer(&phone("0")).expect("compatible SDP"));
     assert_eq!(after.codec(), U);
     after.commit_offer(&engine).expect("an answer");
     assert_eq!(after.codecs(), [U, A]);
-    assert!(!after.stage_offer(&phone("9")).expect("fits"));
+    assert!(!after.stage_offer(&phone("9")).expect("compatible SDP"));
     assert_eq!(after.codec(), W);
 }
 
@@ -123,8 +123,8 @@ fn fax_takes_the_place_of_sound_only_when_agreed() {
     let gateway = phone("8").replace("m=audio 4000 RTP/AVP 8", "m=image 4100 udptl t38");
     let mut session = session(&engine, &[A]);
     session.offer();
-    session.accept_answer(&engine, &phone("8")).expect("fits");
-    assert!(session.stage_offer(&gateway).is_err(), "nobody has agreed");
+    session.accept_answer(&engine, &phone("8")).expect("compatible SDP");
+    assert!(session.stage_offer(&gateway).is_err(), "the other party has not accepted T.38");
 
     assert!(session.propose_fax(fax.clone()).contains("m=image"));
     session.withdraw_proposal();
@@ -133,12 +133,12 @@ fn fax_takes_the_place_of_sound_only_when_agreed() {
     assert_eq!(session.fax(), None);
 
     session.propose_fax(fax.clone());
-    session.accept_proposal_answer(&engine, &gateway).expect("fits");
+    session.accept_proposal_answer(&engine, &gateway).expect("compatible SDP");
     assert_eq!(session.fax(), Some(&T38Params::default()));
-    assert!(session.stage_offer(&gateway).expect("fits"), "as before");
+    assert!(session.stage_offer(&gateway).expect("compatible SDP"), "the session is unchanged");
     session.discard_offer();
     let again = session.offer();
-    assert!(again.contains("a=T38FaxVersion:0"), "the terms stay");
+    assert!(again.contains("a=T38FaxVersion:0"), "the T.38 parameters are retained");
     let (ours, theirs) = session.descriptions();
     let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
     let far = FarEnd::UNKNOWN;
@@ -151,7 +151,7 @@ fn fax_takes_the_place_of_sound_only_when_agreed() {
     let refused = after.accept_proposal_answer(&engine, &gateway);
     assert!(refused.is_err() && after.fax().is_some());
     after.propose_audio(vec![A]);
-    after.accept_proposal_answer(&engine, &phone("8")).expect("fits");
+    after.accept_proposal_answer(&engine, &phone("8")).expect("compatible SDP");
     assert_eq!((after.fax(), after.codec()), (None, A));
 }
 
@@ -160,13 +160,13 @@ fn change_of_the_far_end_may_cross_a_proposal() {
     let engine = engine(31_940);
     let mut session = session(&engine, &[A]);
     session.offer();
-    session.accept_answer(&engine, &phone("8")).expect("fits");
+    session.accept_answer(&engine, &phone("8")).expect("compatible SDP");
     let number = |sdp: &str| sdp.split(' ').nth(2)?.parse::<u64>().ok();
     assert_eq!(number(&session.propose_audio(vec![U])), Some(2));
     let hold = phone("8") + "a=sendonly\r\n";
-    assert!(!session.stage_offer(&hold).expect("fits"));
+    assert!(!session.stage_offer(&hold).expect("compatible SDP"));
     let answer = session.commit_offer(&engine).expect("an answer");
-    assert_eq!(number(&answer), Some(3), "2 means something else");
+    assert_eq!(number(&answer), Some(3), "version 2 is already used");
     session.withdraw_proposal();
     assert_eq!(session.current_sdp(), Some(answer));
     assert!(session.is_held());
@@ -180,7 +180,7 @@ fn far_end_without_telephone_events_has_keys_as_tones() {
         let mut session = session(&engine, &[A]);
         session.offer();
         assert_eq!(session.dtmf_mode(), TrunkDtmfMode::Events, "until it answers");
-        session.accept_answer(&engine, &answer).expect("fits");
+        session.accept_answer(&engine, &answer).expect("compatible SDP");
         assert_eq!(session.dtmf_mode(), keys);
         assert_eq!(session.lacks_telephone_event(), keys == TrunkDtmfMode::Sound);
         engine.close(leg_key(LegId(1))).expect("open");

@@ -160,14 +160,14 @@ mod tests {
     }
 
     fn keys() -> SrtpKeys {
-        let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("its length");
+        let key = |byte: u8| MasterKey::new(Suite::Gcm128, &[byte; 28]).expect("valid key length");
         SrtpKeys { ours: key(1), theirs: key(2), mki: 0 }
     }
 
     /// Our WebRTC attributes in the last SDP.
     fn ours(session: &MediaSession) -> WebRtcAttributes {
         let (ours, _) = session.descriptions();
-        sdp::parse_webrtc(&ours.expect("described")).expect("for a browser")
+        sdp::parse_webrtc(&ours.expect("local SDP")).expect("WebRTC SDP")
     }
 
     #[test]
@@ -177,7 +177,7 @@ mod tests {
         let place = (&terms, PortPriority::Ordinary);
         let session = MediaSession::open(&engine, LegId(1), place, far, vec![Codec::Pcmu]);
         let mut session = session.expect("opens");
-        session.answer(&engine, &browser_with("first", 1)).expect("fits");
+        session.answer(&engine, &browser_with("first", 1)).expect("compatible SDP");
         session.set_dtls_keys(keys());
         assert!(!session.allows_t38());
         let first = ours(&session);
@@ -185,12 +185,12 @@ mod tests {
             [("first", 1, true, true), ("other", 1, false, true), ("third", 2, false, false)]
         {
             let before = ours(&session);
-            let same = session.stage_offer(&browser_with(name, hash)).expect("fits");
+            let same = session.stage_offer(&browser_with(name, hash)).expect("compatible SDP");
             session.commit_offer(&engine).expect("an answer");
             let now = ours(&session);
             assert_eq!((same, now.has_same_ice_credentials(&before)), (has_same_way, has_same_way));
             assert_eq!(session.dtls_keys().is_some(), has_keys, "{name}");
-            assert_eq!(now.fingerprint, first.fingerprint, "of this process");
+            assert_eq!(now.fingerprint, first.fingerprint, "one certificate per process");
         }
         let offer = session.offer();
         assert!(offer.contains("a=mid:a\r\n") && offer.contains("a=setup:actpass\r\n"));
@@ -206,7 +206,7 @@ mod tests {
         before.enable_webrtc();
         assert!(before.offer().contains("UDP/TLS/RTP/SAVPF"));
         let answer = browser_with("there", 1);
-        before.accept_answer(&first, &answer).expect("fits");
+        before.accept_answer(&first, &answer).expect("compatible SDP");
         let known = ours(&before);
         let (ours, theirs) = before.descriptions();
         let heard = StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
@@ -218,9 +218,9 @@ mod tests {
             assert!(!after.is_moved(), "its port is free again");
             let goes_on = keys.is_some();
             after.resume_webrtc(&next, keys);
-            assert_eq!(after.is_moved(), !goes_on, "the browser has to be told");
+            assert_eq!(after.is_moved(), !goes_on, "the browser needs a re-offer");
             assert_eq!(after.dtls_keys().is_some(), goes_on);
-            let offered = sdp::parse_webrtc(&after.offer_after_move()).expect("for a browser");
+            let offered = sdp::parse_webrtc(&after.offer_after_move()).expect("WebRTC SDP");
             assert_eq!(offered.has_same_ice_credentials(&known), goes_on);
             next.stop();
         }

@@ -30,7 +30,7 @@ impl Fixture {
         let command = dir.path().join("my hook");
         let script = format!("#!/bin/sh\ncd \"${{0%/*}}\"\necho \"$*\" >>log\n{script}\n");
         std::fs::write(&command, script).expect("written");
-        std::fs::set_permissions(&command, std::fs::Permissions::from_mode(0o755)).expect("ours");
+        std::fs::set_permissions(&command, std::fs::Permissions::from_mode(0o755)).expect("script is executable");
         let config = HookConfig { command, timeout: Duration::from_secs(timeout_s) };
         let hook = Arc::new(AddressHook::new(Some(config), NodeId(1), dir.path(), NodeAlarms::default()));
         Self { dir, hook, lease: Arc::new(AtomicBool::new(true)) }
@@ -79,7 +79,7 @@ async fn timeout_kills_the_process_group() {
     node.hold(&[FIRST]);
     until("alarm", || node.has_alarm("timed out after 1 s")).await;
     let pids = node.read("pids");
-    let path = format!("/proc/{}/cmdline", pids.lines().next().expect("it ran"));
+    let path = format!("/proc/{}/cmdline", pids.lines().next().expect("the hook ran"));
     until("kill", || std::fs::read(&path).unwrap_or_default().is_empty()).await;
 }
 

@@ -76,12 +76,12 @@ async fn servers_are_tried_by_priority_and_weight() {
     server.host("idle.test", 300, &["192.0.2.4"]);
     server.host("last.test", 300, &["192.0.2.5"]);
     let found = look_up(&server, "sip:carrier.test", None).await;
-    let found = found.expect("it is there");
-    assert_eq!(found.lasts, Some(Duration::from_secs(30)), "the shortest");
+    let found = found.expect("the host resolves");
+    assert_eq!(found.lasts, Some(Duration::from_secs(30)), "the shortest TTL");
     let mut first = BTreeMap::new();
     for draw in 0..4_000_u64 {
         let order = found.servers.ordered_addresses(draw << 16);
-        assert_eq!(order, found.servers.ordered_addresses(draw << 16), "every node");
+        assert_eq!(order, found.servers.ordered_addresses(draw << 16), "the order is deterministic");
         let last = |address: &SocketAddr| address.ip() == IpAddr::from([192, 0, 2, 5]);
         assert!(order.len() == 5 && order.last().is_some_and(last), "{order:?}");
         *first.entry(order[0].to_string()).or_insert(0) += 1;
@@ -99,11 +99,11 @@ async fn what_a_name_server_cannot_say_stays_as_it_was() {
     server.host("a.test", 60, &["192.0.2.1"]);
     server.host("b.test", 60, &["192.0.2.2"]);
     let found = look_up(&server, "sip:carrier.test", None).await;
-    let known = found.expect("it is there").servers;
+    let known = found.expect("the host resolves").servers;
 
     server.be_broken(true);
     let why = look_up(&server, "sip:carrier.test", Some(&known)).await;
-    let why = why.map(|_| ()).expect_err("nothing can be said");
+    let why = why.map(|_| ()).expect_err("the DNS server is failing");
     assert!(why.starts_with("the DNS server returned"), "{why}");
     server.be_broken(false);
     // One server has lost its address records, and the other has moved.
@@ -111,10 +111,10 @@ async fn what_a_name_server_cannot_say_stays_as_it_was() {
     server.service("_sip._udp.carrier.test", 60, &both);
     server.host("a.test", 60, &["192.0.2.9"]);
     let found = look_up(&server, "sip:carrier.test", Some(&known)).await;
-    let found = found.expect("it is there");
+    let found = found.expect("the host resolves");
     let addresses = found.servers.ordered_addresses(0);
     assert_eq!(shown(found.servers.protocol, &addresses), "UDP 192.0.2.9:5060 192.0.2.2:5060");
-    assert_eq!(found.lasts, None, "it is asked again soon");
+    assert_eq!(found.lasts, None, "a partial answer is retried soon");
     assert!(server.questions() > 0);
 }
 
@@ -132,7 +132,7 @@ async fn a_host_is_called_over_the_families_that_we_have() {
     let both = ["192.0.2.1:5070/udp", "[2001:db8::1]:5070/udp"];
     assert_eq!(names.display_addresses(text, IpFamilies { six: true, ..V4 }), both);
     let found = look_up(&server, "sip:six.test", None).await;
-    let found = found.expect("it is there");
+    let found = found.expect("the host resolves");
     assert!(found.servers.ordered_addresses(0).iter().all(SocketAddr::is_ipv6));
     let why = callable(found, V4).map(|_| ()).expect_err("only IPv6");
     assert!(why.starts_with("the host has only IPv6 addresses"), "{why}");
@@ -146,7 +146,7 @@ async fn a_silent_address_is_used_last_for_a_while() {
     let first = |names: &DnsCache| names.remotes(&uri(text), V4, 0)[0].address.to_string();
     assert!(names.remotes(&uri(text), V4, 0).is_empty());
     let found = look_up(&server, text, None).await;
-    let found = found.expect("it is there");
+    let found = found.expect("the host resolves");
     names.found(&Host::of(&uri(text)).expect("a name"), found.servers);
     assert_eq!(first(&names), "192.0.2.1:5070");
     let all: BTreeSet<String> = names.display_addresses(text, V4).into_iter().collect();
@@ -156,7 +156,7 @@ async fn a_silent_address_is_used_last_for_a_while() {
     names.mark_unresponsive("192.0.2.1:5070".parse().expect("an address"));
     names.mark_unresponsive("198.51.100.7:5070".parse().expect("an address"));
     assert_eq!(first(&names), "192.0.2.2:5070");
-    assert_eq!(names.resting.lock().len(), 1, "nobody calls the other one");
+    assert_eq!(names.resting.lock().len(), 1, "unknown addresses are not tracked");
     names.mark_responsive("192.0.2.1:5070".parse().expect("an address"));
     assert_eq!(first(&names), "192.0.2.1:5070");
 

@@ -72,12 +72,12 @@ impl Workload for Voicemail {
         for (caller, span) in &self.messages {
             check_audio(caller, &voicemails(caller), VOICEMAIL_MS_MIN, *span, audit);
         }
-        format!("{} left, {} stored", self.messages.len(), stored.0["voicemails"].len())
+        format!("{} deposited, {} stored", self.messages.len(), stored.0["voicemails"].len())
     }
 }
 
 pub fn verify_queue_calls(callers: &[Served], stored: &Stored, audit: &mut Audit) {
-    audit.check(!callers.is_empty(), || "the queue served nobody".to_owned());
+    audit.check(!callers.is_empty(), || "the queue served no callers".to_owned());
     let recordings = stored.index("recordings", "from");
     for Served { from, span, .. } in callers {
         check_audio(from, &recordings(from), RECORDING_MS_MIN, *span, audit);

@@ -33,7 +33,7 @@ const SMTP_PORT: u16 = 1_587;
 
 /// Starts the providers. `smpp` is the path of the npm module.
 pub fn workloads(cluster: &Apart, smpp: &str) -> Vec<Box<dyn Workload>> {
-    programs::ip("address add 127.0.0.1/32 dev lo").expect("our own namespace");
+    programs::ip("address add 127.0.0.1/32 dev lo").expect("the test's own namespace");
     let mail = Provider::listen(&cluster.file(""), &provider_ip().to_string());
     let smsc = Smsc::start(smpp);
     for port in [IMAP_PORT, SMTP_PORT, smsc.port.parse().expect("a port")] {

@@ -66,7 +66,7 @@ impl Audit {
     pub fn check(&mut self, holds: bool, failure: impl FnOnce() -> String) {
         if !holds {
             let failure = failure();
-            println!("  WRONG {failure}");
+            println!("  FAILED {failure}");
             self.failures.push(failure);
         }
     }

@@ -64,7 +64,7 @@ fn render(protocol: Protocol, (status, code, message): Error) -> Response {
 
 fn respond(cell: &Provider, objects: &Objects, request: Request) -> Option<Response> {
     let protocol = cell.kind.protocol;
-    let objects = || objects.lock().expect("no mock has panicked");
+    let objects = || objects.lock().expect("lock not poisoned");
     let Some((item, id)) = identify(protocol, &request) else {
         // Reads and pings need no quota, so their success proves nothing.
         return Some(match (cell.outage(), objects().get(&request.path)) {

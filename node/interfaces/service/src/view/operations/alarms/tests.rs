@@ -116,7 +116,7 @@ fn calls_without_sound_are_one_line_with_their_number() {
     let what = "3 calls have one-way audio; first: no sound from 5";
     assert_eq!(found, [("warning".to_owned(), 3, what.to_owned())]);
     let single = alarms(vec![told("call_1", 7)], |_, _| TimeMs(0));
-    assert_eq!(single[0].about, ["call_1"], "it can be opened");
+    assert_eq!(single[0].about, ["call_1"], "the alarm identifies the call");
 }
 
 #[test]
